@@ -137,6 +137,7 @@ func TestFirstNodeReturnsWithWrongClock(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		time.Sleep(time.Second) // n1 gives no vote to n2 before it knows that n2 is a voter
 		c.kill("n0")
 		c.awaitLeader("n0")
 		ahead.Store(int64(time.Hour))
