@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -35,15 +36,15 @@ func (b *bench) crypto(ctx context.Context) error {
 	}
 	defer func() { _ = ceiling.stop() }()
 	servers := []*server{trent, ceiling}
-	if b.before != "" {
+	for program := range strings.FieldsFuncSeq(b.before, func(r rune) bool { return r == ',' }) {
 		older := *b.options
-		older.trent = b.before
+		older.trent = program
 		before, err := (&bench{options: &older, dir: b.dir}).freshTrent(ctx)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = before.stop() }()
-		before.name = "before"
+		before.name = program
 		servers = append(servers, before)
 	}
 	cost, speed := cryptoTables()
@@ -187,9 +188,8 @@ func (d *duel) report(cost, speed *table) {
 	t, c := d.sides[0], d.sides[1]
 	cost.add(name, t.cpu.String(), c.cpu.String(), ratios(t.cpu, c.cpu).String(), number(t.mallocs.median()), number(c.mallocs.median()),
 		number(t.bytes.median()), number(c.bytes.median()))
-	if len(d.sides) > 2 {
-		o := d.sides[2]
-		cost.add(name+", before", o.cpu.String(), "", ratios(o.cpu, c.cpu).String(), number(o.mallocs.median()), "", number(o.bytes.median()), "")
+	for _, o := range d.sides[2:] {
+		cost.add(name+", "+o.server.name, o.cpu.String(), "", ratios(o.cpu, c.cpu).String(), number(o.mallocs.median()), "", number(o.bytes.median()), "")
 	}
 	for _, s := range d.sides {
 		speed.add(name, s.server.name, s.rate.text(0), s.p50.String(), s.p99.String(), s.p999.String())

@@ -123,7 +123,7 @@ func parseFlags(args []string) (*options, error) {
 	f.IntVar(&o.runs, "runs", 10, "runs of each fault of the part failover")
 	f.IntVar(&o.pairs, "pairs", 0, "number of pairs in the encryption context")
 	f.StringVar(&o.trent, "trent", "", "trent program to measure (built from this tree if not given)")
-	f.StringVar(&o.before, "before", "", "another trent program, such as the one before a change, which the part crypto measures in the same rounds")
+	f.StringVar(&o.before, "before", "", "other trent programs, such as the one before a change, joined by commas, which the part crypto measures in the same rounds")
 	f.StringVar(&o.markdown, "markdown", "", "file to write the tables to as Markdown")
 	f.StringVar(&o.profile, "cpuprofile", "", "file to write a CPU profile of trent to, taken during the parts crypto and sync")
 	f.BoolVar(&o.ceiling, "ceiling", false, "be the server that Trent is compared with (used by this program itself)")
