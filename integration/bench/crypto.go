@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,6 +92,7 @@ type side struct {
 	server  *server
 	load    *load
 	request *request
+	rested  time.Duration // the server's processor time at the end of its last turn; 0 before the first
 
 	cpu, mallocs, bytes, rate, p50, p99, p999 samples
 }
@@ -159,8 +161,13 @@ func (d *duel) fight(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// measure is one side's turn.
+// measure is one side's turn. What the server has done since its last turn counts too: Trent syncs and indexes its audit log in the background.
 func (s *side) measure(ctx context.Context, slice time.Duration) error {
+	now, err := s.server.cpu()
+	if err != nil {
+		return err
+	}
+	between := now - cmp.Or(s.rested, now)
 	used, err := s.server.meter()
 	if err != nil {
 		return err
@@ -173,8 +180,11 @@ func (s *side) measure(ctx context.Context, slice time.Duration) error {
 	if err != nil {
 		return err
 	}
+	if s.rested, err = s.server.cpu(); err != nil {
+		return err
+	}
 	n := float64(r.requests)
-	s.cpu = append(s.cpu, microseconds(u.cpu)/n)
+	s.cpu = append(s.cpu, microseconds(between+u.cpu)/n)
 	s.mallocs, s.bytes = append(s.mallocs, u.mallocs/n), append(s.bytes, u.bytes/n)
 	s.rate = append(s.rate, r.rate())
 	s.p50 = append(s.p50, microseconds(percentile(r.sorted, 0.5)))
