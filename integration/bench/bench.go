@@ -20,7 +20,7 @@ import (
 type bench struct {
 	*options
 	dir    string
-	self   string // this program, which is also the ceiling and the new node
+	self   string // this program, which is also the ceiling
 	report *report
 	began  time.Time
 }

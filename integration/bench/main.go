@@ -43,7 +43,6 @@ type options struct {
 	markdown string
 	profile  string
 	ceiling  bool
-	keyNode  string
 }
 
 // part is one group of measurements.
@@ -62,7 +61,7 @@ var parts = []part{
 	{"region", "one node compared with three: Encrypt, CreateKey, and how soon a write is seen elsewhere", (*bench).region},
 	{"failover", "the leader of three killed and hung: how long until writes and how long without crypto", (*bench).failover},
 	{"sync", "multi-Region keys: how soon a change reaches another region, how long many changes take, and how much is sent", (*bench).sync},
-	{"million", "a million keys in a node's log and state: memory, snapshot, restart, how a new node catches up, and writes meanwhile", (*bench).million},
+	{"million", "a million keys with aliases, grants and users: memory, snapshot, start, lists, a new node, and writes meanwhile", (*bench).million},
 }
 
 func main() {
@@ -81,9 +80,6 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	}
 	if o.ceiling {
 		return serveCeiling(ctx, out)
-	}
-	if o.keyNode != "" {
-		return serveKeyNode(ctx, o.keyNode, out)
 	}
 	b, err := newBench(ctx, o, out)
 	if err != nil {
@@ -120,14 +116,13 @@ func parseFlags(args []string) (*options, error) {
 	f.IntVar(&o.manyKeys, "million", 1_000_000, "number of keys in the part million")
 	f.IntVar(&o.shared, "shared", 10_000, "number of multi-Region keys in the part sync")
 	f.DurationVar(&o.election, "election", time.Second, "election_timeout of the nodes of the parts region and failover")
-	f.IntVar(&o.runs, "runs", 10, "runs of each fault of the part failover")
+	f.IntVar(&o.runs, "runs", 10, "runs of each fault of the part failover, and snapshots and starts of the part million")
 	f.IntVar(&o.pairs, "pairs", 0, "number of pairs in the encryption context")
 	f.StringVar(&o.trent, "trent", "", "trent program to measure (built from this tree if not given)")
 	f.StringVar(&o.before, "before", "", "other trent programs, such as the one before a change, joined by commas, which the part crypto measures in the same rounds")
 	f.StringVar(&o.markdown, "markdown", "", "file to write the tables to as Markdown")
 	f.StringVar(&o.profile, "cpuprofile", "", "file to write a CPU profile of trent to, taken during the parts crypto and sync")
 	f.BoolVar(&o.ceiling, "ceiling", false, "be the server that Trent is compared with (used by this program itself)")
-	f.StringVar(&o.keyNode, "keynode", "", "be the new node that this file describes (used by this program itself)")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
