@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"sync"
 )
 
 // maxQueued bounds the bytes that wait for the disk; callers beyond it get ErrBusy.
@@ -14,12 +15,20 @@ const maxQueued = 64 << 20
 // batch gathers what callers bring while another one writes. Its fields are under Log.mu until a writer takes it, then
 // the writer's; done closes when the outcome is known, after which only failed is read.
 type batch struct {
-	buf    []byte // records back to back
-	sizes  []int  // of the records
-	groups []group
+	*contents
 	failed map[int]error // by group; nil if none failed
 	done   chan struct{}
 }
+
+// contents are the records of a batch. Their memory goes to a later batch once they are written.
+type contents struct {
+	buf    []byte // records back to back
+	sizes  []int  // of the records
+	groups []group
+}
+
+// spareContents is a pool rather than one spare, since a batch fills while the one before it is written.
+var spareContents = sync.Pool{New: func() any { return new(contents) }}
 
 // group is what one call of Append brings: its records stand next to each other in the log, or not at all.
 type group struct {
@@ -105,8 +114,7 @@ func (l *Log) lead(recs [][]byte) (err error) {
 	}
 	l.mu.Unlock()
 	if b != nil {
-		l.giveBack(b)
-		close(b.done)
+		b.finish()
 	}
 	return err
 }
@@ -124,8 +132,7 @@ func (b *batch) add(recs [][]byte) int {
 // enqueue adds a group to the queue and makes sure that a writer takes it. The caller holds l.mu.
 func (l *Log) enqueue(recs [][]byte) (*batch, int) {
 	if l.queue == nil {
-		l.queue = &batch{done: make(chan struct{}), buf: l.spare[:0]}
-		l.spare = nil
+		l.queue = &batch{done: make(chan struct{}), contents: spareContents.Get().(*contents)}
 	}
 	b := l.queue
 	i := b.add(recs)
@@ -166,8 +173,7 @@ func (l *Log) drain() {
 				b.fail(0, len(b.groups), err)
 			}
 		}
-		l.giveBack(b)
-		close(b.done)
+		b.finish()
 	}
 }
 
@@ -181,16 +187,15 @@ func (l *Log) take() *batch {
 	return b
 }
 
-// giveBack keeps the batch's buffer for the next one, unless a burst made it large.
-func (l *Log) giveBack(b *batch) {
+// finish wakes the batch's callers, and keeps its memory for another one unless a burst made it large.
+func (b *batch) finish() {
 	const keep = 4 << 20
+	close(b.done)
 	if cap(b.buf) > keep {
 		return
 	}
-	l.mu.Lock()
-	l.spare = b.buf
-	l.mu.Unlock()
-	b.buf = nil
+	*b.contents = contents{b.buf[:0], b.sizes[:0], b.groups[:0]}
+	spareContents.Put(b.contents)
 }
 
 // fail marks the groups [from, to), keeping earlier errors.

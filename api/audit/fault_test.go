@@ -268,7 +268,7 @@ func TestBatchFailsInPart(t *testing.T) {
 	r.log.space.mu.Lock()
 	r.log.space.spare.soft = true
 	r.log.space.mu.Unlock()
-	b := &batch{done: make(chan struct{})}
+	b := &batch{contents: new(contents), done: make(chan struct{})}
 	for i := range 8 {
 		rec := numbered(i)
 		b.buf, b.sizes, b.groups = append(b.buf, rec...), append(b.sizes, len(rec)), append(b.groups, group{records: 1})

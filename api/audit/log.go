@@ -33,7 +33,6 @@ type Log struct {
 	out     []byte   // encoded, not yet in the file; under w
 	hash    *hasher  // under w
 	recs    [][]byte // scratch; under w
-	spare   []byte   // buffer of a past batch, for the next one; under mu
 
 	inspecting sync.Mutex // held while the open segment is compared with its file
 
