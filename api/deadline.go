@@ -64,7 +64,7 @@ func (d *deadline) Err() error {
 		return d.Context.Err()
 	case d.ended:
 		return context.Canceled
-	case !time.Now().Before(d.at):
+	case time.Until(d.at) <= 0:
 		return context.DeadlineExceeded
 	}
 	return nil

@@ -92,6 +92,7 @@ type Server struct {
 	meter       *throttle.Meter // nil without quotas
 	throttled   throttle.Sampler
 	timeout     time.Duration
+	dates       dates
 	// unknown limits the log's lines about requests that were refused for overload or before the caller was known. Anyone who can reach the
 	// node can cause them, on an overloaded node by the thousand, and they must not fill the log.
 	unknown throttle.Sampler
@@ -209,7 +210,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, via *Endpoint) {
 	x := newExchange(s, via, r)
 	defer x.release()
 	defer x.wipe()
-	x.target = strings.TrimPrefix(r.Header.Get("X-Amz-Target"), targetPrefix)
+	x.target = strings.TrimPrefix(firstOf(r.Header, "X-Amz-Target"), targetPrefix)
 	x.pass(w, x)
 }
 
@@ -226,8 +227,11 @@ func (x *exchange) fail(err error) {
 }
 
 // contentTypeOf is the first Content-Type.
-func contentTypeOf(h http.Header) string {
-	if v := h["Content-Type"]; len(v) > 0 {
+func contentTypeOf(h http.Header) string { return firstOf(h, "Content-Type") }
+
+// firstOf is Header.Get for a name that is known to be canonical.
+func firstOf(h http.Header, name string) string {
+	if v := h[name]; len(v) > 0 {
 		return v[0]
 	}
 	return ""
@@ -356,6 +360,7 @@ func (x *exchange) answer(w http.ResponseWriter) {
 	h["X-Amzn-Requestid"] = x.room.id[:]
 	h["Content-Type"] = contentTypeHeader
 	h["Cache-Control"] = noStoreHeader
+	h["Date"] = x.srv.dates.at(time.Now())
 	if len(b) > measuredByHTTP {
 		h["Content-Length"] = []string{strconv.Itoa(len(b))}
 	}

@@ -129,7 +129,7 @@ func (r *Resolver) source(blob []byte, named shape.Opt[string], alg shape.Encryp
 	if err != nil {
 		return Target{}, err
 	}
-	if t.ARN != r.Service.names.Key(account, keyID) {
+	if same := k != nil && t.Key == k; !same && t.ARN != r.Service.names.Key(account, keyID) {
 		return Target{}, fault.IncorrectKey()
 	}
 	return t, nil

@@ -182,7 +182,7 @@ func cutUint(p []byte) (n uint64, rest []byte, ok bool) {
 
 func decodeLowerHex(dst, src []byte) bool {
 	for i := range dst {
-		hi, lo := lowerHexDigit(src[2*i]), lowerHexDigit(src[2*i+1])
+		hi, lo := hexValues[src[2*i]], hexValues[src[2*i+1]]
 		if hi > 15 || lo > 15 {
 			return false
 		}
@@ -191,15 +191,13 @@ func decodeLowerHex(dst, src []byte) bool {
 	return true
 }
 
-func lowerHexDigit(c byte) byte {
-	switch {
-	case c >= '0' && c <= '9':
-		return c - '0'
-	case c >= 'a' && c <= 'f':
-		return c - 'a' + 10
+// hexValues has the value of each lower-case hexadecimal digit, and 255 for other bytes. Branches on the digits of a hash would be mispredicted.
+var hexValues = func() (t [256]byte) {
+	for c := range t {
+		t[c] = byte(bytes.IndexByte([]byte(hexDigits), byte(c)))
 	}
-	return 255
-}
+	return t
+}()
 
 // isName reports whether s can be the name of a node or a Raft log: 1 to 128 characters that JSON never escapes.
 func isName[T string | []byte](s T) bool {

@@ -82,11 +82,7 @@ func (n *node) secretive() bool {
 	case kindList:
 		return n.item.secretive()
 	case kindStruct:
-		for i := range n.sub.members {
-			if n.sub.members[i].secretive() {
-				return true
-			}
-		}
+		return len(n.sub.secrets) > 0
 	}
 	return false
 }

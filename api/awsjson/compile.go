@@ -55,6 +55,11 @@ func compileStruct(t reflect.Type, within []reflect.Type) (*plan, error) {
 	if len(p.members) > maxMembers {
 		return nil, fmt.Errorf("%d members, at most %d are supported", len(p.members), maxMembers)
 	}
+	for i := range p.members {
+		if m := &p.members[i]; m.secretive() {
+			p.secrets = append(p.secrets, m)
+		}
+	}
 	return p, nil
 }
 

@@ -21,8 +21,7 @@ func (s *Shape) Append(b []byte, v any) []byte {
 func (s *Shape) Wipe(v any) { s.plan.wipe(s.elem(v)) }
 
 func (p *plan) wipe(v reflect.Value) {
-	for i := range p.members {
-		m := &p.members[i]
+	for _, m := range p.secrets {
 		if f, ok := m.value(v.FieldByIndex(m.index)); ok {
 			m.wipe(f)
 		}
@@ -36,10 +35,8 @@ func (n *node) wipe(v reflect.Value) {
 	case kindStruct:
 		n.sub.wipe(v)
 	case kindList:
-		if n.item.secretive() {
-			for k := range v.Len() {
-				n.item.wipe(v.Index(k))
-			}
+		for k := range v.Len() {
+			n.item.wipe(v.Index(k))
 		}
 	}
 }

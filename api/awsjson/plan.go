@@ -80,8 +80,9 @@ type plan struct {
 	goType    reflect.Type
 	pointer   reflect.Type // *goType
 	members   []member
-	refuseAll bool     // unknown members are violations
-	refuse    []string // these unknown members are
+	secrets   []*member // those that may contain a Secret
+	refuseAll bool      // unknown members are violations
+	refuse    []string  // these unknown members are
 }
 
 // maxMembers bounds a structure, so that the set of present members fits in one word.

@@ -21,6 +21,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/trentkms/trent/region/shape"
 )
@@ -57,12 +58,14 @@ type KDF interface {
 	DeriveKey(ctx context.Context, fixed []byte, out *[keySize]byte) error
 }
 
-// work holds what one call derives and authenticates, in one allocation.
+// work holds what one call derives and authenticates. The key is wiped as soon as it has been used; the rest is not secret.
 type work struct {
 	key   [keySize]byte
 	fixed [len(messageLabel) + 1 + headerSize + 4]byte
 	aad   [320]byte
 }
+
+var works = sync.Pool{New: func() any { return new(work) }}
 
 // Seal encrypts plaintext, 1 to [MaxPlaintext] bytes, under a fresh message key and appends the blob to dst, which may be nil and
 // must not overlap plaintext. h says whose material kdf is. An error is the KDF's own, or names a mistake of the caller; it is
@@ -80,7 +83,8 @@ func Seal(ctx context.Context, kdf KDF, h Header, ec shape.EncryptionContext, pl
 	dst = dst[:start+headerSize]
 	drawNonce(dst[start+identitySize:])
 
-	var w work
+	w := works.Get().(*work)
+	defer works.Put(w)
 	aead, err := w.derive(ctx, kdf, dst[start:])
 	if err != nil {
 		return nil, err
@@ -103,7 +107,8 @@ func Open(ctx context.Context, kdf KDF, h Header, ec shape.EncryptionContext, bl
 	}
 	header, sealed := blob[:headerSize], blob[headerSize:]
 
-	var w work
+	w := works.Get().(*work)
+	defer works.Put(w)
 	aead, err := w.derive(ctx, kdf, header)
 	if err != nil {
 		return nil, err
