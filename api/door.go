@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"runtime"
 	"runtime/debug"
 
 	"github.com/trentkms/trent/api/audit"
@@ -33,6 +34,9 @@ func (x *exchange) pass(w http.ResponseWriter, d door) {
 	defer x.leave()
 	// The body comes first: a request counts as in flight once it is here, so that clients that send slowly hold no place.
 	err := x.readBody(w)
+	// Other requests that have arrived are read first. They then take each step together: they find its code in the processor's caches, and
+	// more of them share a read round and a write of the audit log. A request that is alone goes on at once.
+	runtime.Gosched()
 	if err == nil && !x.arrive() {
 		err = fault.Unavailable(errors.New("too many requests in flight"))
 	}
@@ -154,7 +158,7 @@ func (x *exchange) common() audit.Record {
 	c := &x.call
 	return audit.Record{
 		UserIdentity: identityOf(c.Caller), EventTime: c.Now, EventName: x.target, AWSRegion: x.srv.service.Region(),
-		SourceIPAddress: clientIP(x.r.RemoteAddr), UserAgent: x.r.UserAgent(), RequestID: c.RequestID, EventID: c.EventID,
+		SourceIPAddress: clientIP(x.r.RemoteAddr), UserAgent: firstOf(x.r.Header, "User-Agent"), RequestID: c.RequestID, EventID: c.EventID,
 		RecipientAccountID: c.Caller.Account, TLSDetails: x.tlsDetails(), VPCEndpointID: x.via.VpceID,
 	}
 }
