@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"sync"
 	"time"
 
@@ -131,6 +132,7 @@ type batches struct {
 	mu      sync.Mutex
 	next    *batch // waits to run
 	current *batch // runs; nil if none does
+	running bool   // a goroutine runs rounds
 }
 
 type batch struct {
@@ -162,26 +164,31 @@ func (b *batches) join() *batch {
 	if b.next == nil {
 		b.next = &batch{done: make(chan struct{})}
 	}
-	w := b.next
-	if b.current == nil {
-		b.current, b.next = w, nil
-		go b.run(w)
+	if !b.running {
+		b.running = true
+		go b.run()
 	}
-	return w
+	return b.next
 }
 
 // run runs rounds until nobody waits for another one.
-func (b *batches) run(w *batch) {
-	for w != nil {
+func (b *batches) run() {
+	for w := b.take(); w != nil; w = b.take() {
 		ctx, cancel := context.WithTimeout(b.parent, b.timeout)
 		w.s, w.err = b.round(ctx)
 		cancel()
 		close(w.done)
-		b.mu.Lock()
-		w, b.next = b.next, nil
-		b.current = w
-		b.mu.Unlock()
 	}
+}
+
+// take closes the waiting batch to newcomers and returns it, nil if there is none. Readers that can run get to join it first.
+func (b *batches) take() *batch {
+	runtime.Gosched()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.current, b.next = b.next, nil
+	b.running = b.current != nil
+	return b.current
 }
 
 // readRound is the round that readers share, with its bookkeeping.
