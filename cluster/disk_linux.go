@@ -33,3 +33,12 @@ func syncData(f *os.File) error {
 		}
 	}
 }
+
+// unlinkedSize is the size of an open file that has no name any more, and 0 for any other.
+func unlinkedSize(f *os.File) int64 {
+	var st unix.Stat_t
+	if unix.Fstat(int(f.Fd()), &st) != nil || st.Nlink > 0 {
+		return 0
+	}
+	return st.Size
+}

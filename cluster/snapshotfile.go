@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -26,6 +27,7 @@ type fileSnapshots struct {
 	dir                     string
 	pace                    *pace
 	create                  func(path string) (pieceFile, error)
+	readers                 atomic.Int64 // snapshots that are open
 }
 
 // pieceFile is the file that a snapshot is written to.
@@ -50,7 +52,7 @@ func newFileSnapshots(dir string, retain int, log hclog.Logger, p *pace) (*fileS
 	if err != nil {
 		return nil, err
 	}
-	return &fileSnapshots{s, filepath.Join(dir, snapshotDir), p, createPieceFile}, nil
+	return &fileSnapshots{FileSnapshotStore: s, dir: filepath.Join(dir, snapshotDir), pace: p, create: createPieceFile}, nil
 }
 
 // diskFile is a pieceFile on the disk.
@@ -147,7 +149,7 @@ func (k *pacedSink) Close() error {
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(k.dir))
 	}
-	return k.store.ReapSnapshots()
+	return k.store.reap()
 }
 
 func (k *pacedSink) publish() error {
