@@ -67,7 +67,7 @@ func (n *interner) key(k *Key) {
 	}
 }
 
-// grant makes a row share the strings of its key, which is nil if the grant has outlived it, and those of its principals with other grants.
+// grant makes a row share the strings of its key, unless that is nil, and those of its principals with other grants.
 func (n *interner) grant(g *Grant, k *Key) {
 	if k != nil {
 		g.Account, g.KeyID = k.Account, k.ID

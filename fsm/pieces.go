@@ -35,11 +35,10 @@ func (p *piece) read(sr *streamReader) (more bool, err error) {
 
 func (p *piece) decode(s *section) {
 	defer close(p.decoded)
+	var row any
 	start := 0
 	for _, end := range p.ends {
-		row, err := s.decode(p.data[start:end])
-		if err != nil {
-			p.err = err
+		if row, p.err = s.decode(p.data[start:end], row); p.err != nil {
 			return
 		}
 		p.rows, start = append(p.rows, row), end

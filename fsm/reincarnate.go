@@ -92,7 +92,7 @@ func copyOf(s *State) (*loader, error) {
 		section.rows(s, func(row any) bool {
 			buf.Reset()
 			if err = marshalTo(&buf, row); err == nil {
-				row, err = section.decode(buf.Bytes())
+				row, err = section.decode(buf.Bytes(), nil)
 			}
 			if err == nil {
 				_, err = section.take(l, row)

@@ -71,6 +71,9 @@ func beginning(id CommandID) uint32 { return binary.BigEndian.Uint32(id[:]) }
 func (v remembered) add(id CommandID, r Remembered) remembered {
 	if n := len(v.segments); n == 0 || v.next == v.segments[n-1].base+uint64(v.size) {
 		fresh := &segment{base: v.next, newest: make(map[uint32]uint32)}
+		if n > 0 { // a region that has filled one segment will fill the next
+			fresh.entries, fresh.objects = make([]rememberedEntry, 0, v.size), make([]byte, 0, len(v.segments[n-1].objects))
+		}
 		v.segments = append(slices.Clip(v.segments), fresh)
 	}
 	v.segments[len(v.segments)-1].append(id, r)

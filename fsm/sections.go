@@ -14,8 +14,9 @@ type section struct {
 	name   string
 	// rows passes the rows on in ascending order of their primary key until yield returns false.
 	rows func(s *State, yield func(row any) bool)
-	// decode reads one row. It knows nothing but the data, so that rows can be decoded in any order.
-	decode func(data []byte) (row any, err error)
+	// decode reads one row. Its result depends on nothing but the data, so that rows can be decoded in any order. It may share texts with a
+	// previous row, which is nil if there is none.
+	decode func(data []byte, previous any) (row any, err error)
 	// take adds one row to a state and returns its primary key, nil if the order of the rows is their own.
 	take func(l *loader, row any) ([]byte, error)
 	// later says that earlier versions do not know the section: it is left out while it has no rows, which commands of a
@@ -36,7 +37,7 @@ func sections() []section {
 		tableSection(2, tableAccounts, (*Account).primary, nil),
 		tableSection(3, tableAccessKeys, (*AccessKey).primary, nil),
 		tableSection(4, tableDomainKeys, (*DomainKey).primary, nil),
-		tableSection(5, tableKeys, (*Key).primary, (*loader).takeKey),
+		keySection(),
 		tableSection(6, tableAliases, (*Alias).primary, (*loader).takeAlias),
 		tableSection(7, tableKeyUses, (*KeyUse).primary, (*loader).takeUse),
 		tableSection(8, tableAuditHeads, (*AuditHead).primary, nil),
@@ -70,13 +71,20 @@ func sections() []section {
 
 func sectionOf[T any](number byte, name string, rows func(*State, func(any) bool), take func(*loader, *T) ([]byte, error)) section {
 	return section{
-		number: number, name: name, rows: rows,
-		decode: func(data []byte) (any, error) {
-			row := new(T)
-			return row, unmarshal(data, row)
-		},
+		number: number, name: name, rows: rows, decode: decodeRow[T],
 		take: func(l *loader, row any) ([]byte, error) { return take(l, row.(*T)) },
 	}
+}
+
+func decodeRow[T any](data []byte, _ any) (any, error) {
+	row := new(T)
+	return row, unmarshal(data, row)
+}
+
+func keySection() section {
+	s := tableSection(5, tableKeys, (*Key).primary, (*loader).takeKey)
+	s.decode = decodeKey
+	return s
 }
 
 func tableSection[T any](number byte, table string, primary func(*T) []byte, take func(*loader, *T) error) section {
@@ -96,7 +104,8 @@ func tableSection[T any](number byte, table string, primary func(*T) []byte, tak
 		if planted.Enabled && planted.Bug(planted.SnapshotDropsRow) && table == tableGrants {
 			return primary(row), nil
 		}
-		return primary(row), l.tables.insert(table, row)
+		key := primary(row)
+		return key, l.tables.load(table, key, row)
 	})
 }
 
@@ -245,10 +254,10 @@ func (l *loader) takeKey(k *Key) error {
 	return nil
 }
 
+// takeAlias does not look for the key to share its texts, and neither does takeGrant: these rows are not in the order of their keys, so that
+// each search among millions would miss the processor's caches.
 func (l *loader) takeAlias(a *Alias) error {
-	if k := l.key(a.Account, a.KeyID); k != nil {
-		a.Account, a.KeyID = k.Account, k.ID
-	}
+	a.Account = l.interner.string(a.Account)
 	return nil
 }
 
@@ -257,7 +266,8 @@ func (l *loader) takeGrant(g *Grant) error {
 	if g.Constraint != nil && len(g.Constraint.Pairs) == 0 {
 		return errors.New("a constraint without pairs")
 	}
-	l.interner.grant(g, l.key(g.Account, g.KeyID))
+	g.Account, g.KeyID = l.interner.string(g.Account), l.interner.string(g.KeyID)
+	l.interner.grant(g, nil)
 	return nil
 }
 

@@ -61,11 +61,21 @@ func (t *tables) insert(table string, row any) error {
 	if err != nil {
 		return err
 	}
+	return t.put(s, key, row, (*btree.Map[string, any]).Set)
+}
+
+// load is insert for rows that come with their primary keys. It is faster if these ascend.
+func (t *tables) load(table string, key []byte, row any) error {
+	return t.put(schema().table(table), key, row, (*btree.Map[string, any]).Load)
+}
+
+// put adds a row to all indexes of its table, to the primary one by set.
+func (t *tables) put(s *tableSchema, key []byte, row any, set func(*btree.Map[string, any], string, any) (any, bool)) (err error) {
 	if len(key) == 0 {
-		return fmt.Errorf("fsm: a row of table %s has no key in the primary index", table)
+		return fmt.Errorf("fsm: a row of table %s has no key in the primary index", s.name)
 	}
 	text := string(key)
-	old, _ := t.change(s.first).Set(text, row)
+	old, _ := set(t.change(s.first), text, row)
 	if shared, ok := row.(sharing); ok && old != row {
 		shared.share(text)
 	}
