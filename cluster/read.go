@@ -131,7 +131,7 @@ type batches struct {
 
 	mu      sync.Mutex
 	next    *batch // waits to run
-	current *batch // runs; nil if none does
+	current *batch // runs; nil if none does. Only joinRun needs it
 	running bool   // a goroutine runs rounds
 }
 

@@ -16,13 +16,13 @@ import (
 const reapStep = 8 << 20
 
 // reap removes the snapshots that are not retained. A filesystem that frees half a gigabyte at once holds up the log for a tenth of a
-// second. So the files stay open while the library removes them, and then shrink piece by piece. A crash in between leaves nothing behind.
+// second. So the files stay open while the library removes them, and then shrink piece by piece. After a crash the filesystem frees the rest.
 func (s *fileSnapshots) reap() error {
 	retained, err := s.List()
 	if err != nil {
 		return err
 	}
-	entries, _ := os.ReadDir(s.dir) // what cannot be opened goes at once
+	entries, _ := os.ReadDir(s.dir) // without them, the library frees each file at once
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), unfinished) || slices.ContainsFunc(retained, func(m *raft.SnapshotMeta) bool { return m.ID == e.Name() }) {
 			continue // not every filesystem counts links, so these must never get near release
@@ -34,7 +34,7 @@ func (s *fileSnapshots) reap() error {
 	return s.ReapSnapshots()
 }
 
-// release closes a snapshot's file. It shrinks the file first if that has no name any more and cannot be on its way to another node or a backup.
+// release closes a snapshot's file. It shrinks the file first if that has no name any more and no reader from Open can have it.
 func (s *fileSnapshots) release(f *os.File) {
 	defer f.Close()
 	size := unlinkedSize(f)

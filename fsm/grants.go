@@ -203,7 +203,8 @@ func applyCreateGrant(t *tx, c *CreateGrant) outcome {
 	case k.Manager == managedByCustomer && int(k.GrantCount) >= t.quotasOf(k.Account).GrantsPerKey:
 		return stale("the key's grants are at the quota")
 	}
-	t.d.interner.grant(&g, k)
+	g.Account, g.KeyID = k.Account, k.ID // equal texts, whose memory is shared
+	t.d.interner.grant(&g)
 	g.CreatedAt, g.Version = t.now, t.index
 	t.put(tableGrants, &g)
 	t.countGrants(k, 1)

@@ -67,11 +67,8 @@ func (n *interner) key(k *Key) {
 	}
 }
 
-// grant makes a row share the strings of its key, unless that is nil, and those of its principals with other grants.
-func (n *interner) grant(g *Grant, k *Key) {
-	if k != nil {
-		g.Account, g.KeyID = k.Account, k.ID
-	}
+// grant makes a row share the strings of its principals with other grants.
+func (n *interner) grant(g *Grant) {
 	g.IssuingAccount = n.string(g.IssuingAccount)
 	n.principal(&g.Grantee)
 	if g.Retiring != nil {

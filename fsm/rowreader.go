@@ -73,7 +73,7 @@ func (r *rowReader) textLike(other string) string {
 	return string(b)
 }
 
-// flag reads a field that is left out unless it is true.
+// flag reads a field that is left out unless it is true, and gives up at any other value.
 func (r *rowReader) flag() bool {
 	if b := r.take(1); b == nil || b[0] != encodedTrue {
 		r.giveUp()

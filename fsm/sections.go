@@ -267,7 +267,7 @@ func (l *loader) takeGrant(g *Grant) error {
 		return errors.New("a constraint without pairs")
 	}
 	g.Account, g.KeyID = l.interner.string(g.Account), l.interner.string(g.KeyID)
-	l.interner.grant(g, nil)
+	l.interner.grant(g)
 	return nil
 }
 
