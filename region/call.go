@@ -203,11 +203,14 @@ func (c *Call) Note(name, value string) {
 	c.notes = append(c.notes, Note{name, value})
 }
 
-// NoteMaterial adds the id of the material that was used, for symmetric encryption keys.
-func (c *Call) NoteMaterial(name string, k *fsm.Key, m *fsm.Material) {
-	if k.Spec == string(shape.KeySpecSymmetricDefault) && k.Store == "" {
-		c.Note(name, hexID(m))
+// NoteMaterial adds the id of the material that was used, and returns it as the answer's KeyMaterialId. Only symmetric encryption keys have one.
+func (c *Call) NoteMaterial(name string, k *fsm.Key, m *fsm.Material) shape.Opt[string] {
+	if k.Spec != string(shape.KeySpecSymmetricDefault) || k.Store != "" {
+		return shape.Opt[string]{}
 	}
+	id := hexID(m)
+	c.Note(name, id)
+	return shape.Some(id)
 }
 
 // Notes returns the members of additionalEventData.

@@ -122,14 +122,15 @@ func (r *Resolver) source(blob []byte, named shape.Opt[string], alg shape.Encryp
 		// destroyed too.
 		return Target{}, fault.InvalidCiphertext()
 	}
-	if !named.Set {
-		return Target{Permission: r.Permission, Key: k, Account: account, ARN: r.Service.names.Key(account, keyID), FromCiphertext: true}, nil
+	keyARN := r.Service.names.Key(account, keyID)
+	if !named.Set || k != nil && (named.Value == keyID || named.Value == keyARN) {
+		return Target{Permission: r.Permission, Key: k, Account: account, ARN: keyARN, FromCiphertext: !named.Set}, nil
 	}
 	t, err := r.named(named.Value, account, keyID)
 	if err != nil {
 		return Target{}, err
 	}
-	if same := k != nil && t.Key == k; !same && t.ARN != r.Service.names.Key(account, keyID) {
+	if t.ARN != keyARN {
 		return Target{}, fault.IncorrectKey()
 	}
 	return t, nil
@@ -162,18 +163,10 @@ func (s *Service) Decrypt(ctx context.Context, c *Call, in *DecryptInput) (*Decr
 	if err != nil {
 		return nil, err
 	}
-	c.NoteMaterial("keyMaterialId", k, m)
+	material := c.NoteMaterial("keyMaterialId", k, m)
 	s.used(c, k)
-	out := &DecryptOutput{KeyID: c.Targets[0].ARN, Plaintext: pt, EncryptionAlgorithm: in.EncryptionAlgorithm, KeyMaterialID: materialID(k, m)}
+	out := &DecryptOutput{KeyID: c.Targets[0].ARN, Plaintext: pt, EncryptionAlgorithm: in.EncryptionAlgorithm, KeyMaterialID: material}
 	return out, c.forRecipient(&out.Plaintext, &out.CiphertextForRecipient)
-}
-
-// materialID is the KeyMaterialId of an answer: symmetric encryption keys only.
-func materialID(k *fsm.Key, m *fsm.Material) shape.Opt[string] {
-	if k.Spec != string(shape.KeySpecSymmetricDefault) || k.Store != "" {
-		return shape.Opt[string]{}
-	}
-	return shape.Some(hexID(m))
 }
 
 // hexID is the id of a material as the API prints it.
@@ -258,14 +251,14 @@ func (s *Service) ReEncrypt(ctx context.Context, c *Call, in *ReEncryptInput) (*
 	if err != nil {
 		return nil, err
 	}
-	c.NoteMaterial("sourceKeyMaterialId", from, fromMaterial)
-	c.NoteMaterial("destinationKeyMaterialId", to, toMaterial)
+	fromID := c.NoteMaterial("sourceKeyMaterialId", from, fromMaterial)
+	toID := c.NoteMaterial("destinationKeyMaterialId", to, toMaterial)
 	s.used(c, from)
 	s.used(c, to)
 	return &ReEncryptOutput{
 		CiphertextBlob: ct, SourceKeyID: c.Targets[0].ARN, KeyID: c.Targets[1].ARN,
 		SourceEncryptionAlgorithm: in.SourceEncryptionAlgorithm, DestinationEncryptionAlgorithm: in.DestinationEncryptionAlgorithm,
-		SourceKeyMaterialID: materialID(from, fromMaterial), DestinationKeyMaterialID: materialID(to, toMaterial),
+		SourceKeyMaterialID: fromID, DestinationKeyMaterialID: toID,
 	}, nil
 }
 

@@ -111,10 +111,10 @@ func (s *Service) dataKeyPair(ctx context.Context, c *Call, spec shape.DataKeyPa
 		clear(der)
 		return nil, private, err
 	}
-	c.NoteMaterial("keyMaterialId", k, m)
+	material := c.NoteMaterial("keyMaterialId", k, m)
 	s.used(c, k)
 	return &GenerateDataKeyPairWithoutPlaintextOutput{
-		PrivateKeyCiphertextBlob: ct, PublicKey: public, KeyID: c.Targets[0].ARN, KeyPairSpec: spec, KeyMaterialID: materialID(k, m),
+		PrivateKeyCiphertextBlob: ct, PublicKey: public, KeyID: c.Targets[0].ARN, KeyPairSpec: spec, KeyMaterialID: material,
 	}, shape.NewSecret(der), nil
 }
 

@@ -121,9 +121,9 @@ func (s *Service) dataKey(ctx context.Context, c *Call, size int, ec shape.Encry
 		clear(b)
 		return nil, shape.Secret{}, err
 	}
-	c.NoteMaterial("keyMaterialId", k, m)
+	material := c.NoteMaterial("keyMaterialId", k, m)
 	s.used(c, k)
-	return &GenerateDataKeyWithoutPlaintextOutput{CiphertextBlob: ct, KeyID: c.Targets[0].ARN, KeyMaterialID: materialID(k, m)},
+	return &GenerateDataKeyWithoutPlaintextOutput{CiphertextBlob: ct, KeyID: c.Targets[0].ARN, KeyMaterialID: material},
 		shape.NewSecret(b), nil
 }
 

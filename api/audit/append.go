@@ -81,6 +81,10 @@ func (l *Log) append(ctx context.Context, recs [][]byte, size int) error {
 	}
 	b, i := l.enqueue(recs)
 	l.mu.Unlock()
+	if ctx.Done() == nil { // as for every request; a select costs several times as much
+		<-b.done
+		return b.failed[i]
+	}
 	select {
 	case <-b.done:
 		return b.failed[i]

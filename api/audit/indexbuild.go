@@ -42,6 +42,9 @@ type entry struct {
 	first, more uint32 // the first block, and how many follow it without a gap
 }
 
+// order sorts entries by hash, then by their first block.
+func (e entry) order() uint64 { return uint64(e.hash)<<32 | uint64(e.first) }
+
 // posting are the runs of one term, in the order of the segment.
 type posting struct{ runs []entry }
 
@@ -130,7 +133,7 @@ func (x *indexer) encode() []byte {
 			}
 		}
 	}
-	slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(cmp.Compare(a.hash, b.hash), cmp.Compare(a.first, b.first)) })
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.order(), b.order()) })
 	head := binary.AppendUvarint(nil, uint64(x.end))
 	head = binary.AppendUvarint(head, uint64(len(x.starts)))
 	for i := 1; i < len(x.starts); i++ {

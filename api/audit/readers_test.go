@@ -184,11 +184,11 @@ func TestWalkerAgreesWithJSON(t *testing.T) {
 	var read func(w *walker) any
 	read = func(w *walker) any { // what a walker can tell: texts, and the objects and arrays around them
 		w.next(0) // blanks
-		if len(w.b) == 0 {
+		if w.at == len(w.b) {
 			w.bad = true
 			return nil
 		}
-		switch w.b[0] {
+		switch w.b[w.at] {
 		case '"':
 			return string(w.text())
 		case '{':
@@ -218,12 +218,12 @@ func TestWalkerAgreesWithJSON(t *testing.T) {
 			t.Fatal(err)
 		}
 		w := &walker{b: []byte(spaced)}
-		if got, want := fmt.Sprintf("%q", read(w)), fmt.Sprintf("%q", othersIn(plain)); got != want || w.bad || len(w.b) > 0 {
-			t.Fatalf("%s was read as\n%s, want\n%s; bad %v, rest %q", spaced, got, want, w.bad, w.b)
+		if got, want := fmt.Sprintf("%q", read(w)), fmt.Sprintf("%q", othersIn(plain)); got != want || w.bad || w.at < len(w.b) {
+			t.Fatalf("%s was read as\n%s, want\n%s; bad %v, rest %q", spaced, got, want, w.bad, w.b[w.at:])
 		}
 		w = &walker{b: []byte(spaced)}
-		if w.skip(); w.bad || len(w.b) > 0 {
-			t.Fatalf("%s was not passed over: %q", spaced, w.b)
+		if w.skip(); w.bad || w.at < len(w.b) {
+			t.Fatalf("%s was not passed over: %q", spaced, w.b[w.at:])
 		}
 		for n := range spaced {
 			w := &walker{b: []byte(spaced[:n])}

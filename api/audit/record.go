@@ -124,16 +124,15 @@ type encoder struct {
 }
 
 func (e *encoder) record(r *Record) {
-	e.b = append(e.b, '{')
-	e.comma = false
-	e.text("eventVersion", EventVersion)
+	e.b = append(e.b, `{"eventVersion":"`+EventVersion+`"`...)
+	e.comma = true
 	e.identity(&r.UserIdentity)
 	e.time("eventTime", r.EventTime)
-	e.text("eventSource", or(r.EventSource, EventSourceKMS))
-	e.text("eventName", r.EventName)
-	e.text("awsRegion", r.AWSRegion)
-	e.text("sourceIPAddress", r.SourceIPAddress)
-	e.text("userAgent", r.UserAgent)
+	e.after(`,"eventSource":`, or(r.EventSource, EventSourceKMS))
+	e.after(`,"eventName":`, r.EventName)
+	e.after(`,"awsRegion":`, r.AWSRegion)
+	e.after(`,"sourceIPAddress":`, r.SourceIPAddress)
+	e.after(`,"userAgent":`, r.UserAgent)
 	if r.ErrorCode != "" {
 		e.text("errorCode", r.ErrorCode)
 		e.optional("errorMessage", r.ErrorMessage)
@@ -144,19 +143,18 @@ func (e *encoder) record(r *Record) {
 		e.part("additionalEventData", r.AdditionalEventData)
 	}
 	e.optional("requestID", r.RequestID)
-	e.text("eventID", r.EventID)
+	e.after(`,"eventID":`, r.EventID)
 	e.boolean("readOnly", r.ReadOnly)
 	if r.Resources != nil {
 		e.resources(r.Resources)
 	}
-	e.text("eventType", or(r.EventType, TypeAPICall))
-	e.boolean("managementEvent", true)
-	e.text("recipientAccountId", r.RecipientAccountID)
+	e.after(`,"eventType":`, or(r.EventType, TypeAPICall))
+	e.after(`,"managementEvent":true,"recipientAccountId":`, r.RecipientAccountID)
 	e.optional("sharedEventID", r.SharedEventID)
 	if r.ServiceEventDetails != nil {
 		e.part("serviceEventDetails", r.ServiceEventDetails)
 	}
-	e.text("eventCategory", "Management")
+	e.b = append(e.b, `,"eventCategory":"Management"`...)
 	if r.TLSDetails != nil {
 		e.tls(r.TLSDetails)
 	}
@@ -171,11 +169,9 @@ func (e *encoder) resources(list []Resource) {
 		if i > 0 {
 			e.b = append(e.b, ',')
 		}
-		e.b = append(e.b, '{')
-		e.comma = false
-		e.text("accountId", list[i].AccountID)
-		e.text("type", or(list[i].Type, ResourceTypeKey))
-		e.text("ARN", list[i].ARN)
+		e.after(`{"accountId":`, list[i].AccountID)
+		e.after(`,"type":`, or(list[i].Type, ResourceTypeKey))
+		e.after(`,"ARN":`, list[i].ARN)
 		e.close()
 	}
 	e.b = append(e.b, ']')
@@ -192,13 +188,12 @@ func (e *encoder) tls(t *TLSDetails) {
 }
 
 func (e *encoder) key(name string) {
+	b := e.b
 	if e.comma {
-		e.b = append(e.b, ',')
+		b = append(b, ',')
 	}
-	e.comma = true
-	e.b = append(e.b, '"')
-	e.b = append(e.b, name...)
-	e.b = append(e.b, '"', ':')
+	b = append(append(b, '"'), name...)
+	e.b, e.comma = append(b, '"', ':'), true
 }
 
 func (e *encoder) open(name string) {
@@ -215,6 +210,11 @@ func (e *encoder) close() {
 func (e *encoder) text(name, value string) {
 	e.key(name)
 	e.b = appendString(e.b, value, e.limit)
+}
+
+// after writes a text behind the constant JSON that leads up to it. That is cheaper than text, for members that are always there.
+func (e *encoder) after(lead, value string) {
+	e.b = appendString(append(e.b, lead...), value, e.limit)
 }
 
 func (e *encoder) optional(name, value string) {

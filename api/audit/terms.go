@@ -96,7 +96,7 @@ func (r *traits) read(rec []byte) bool {
 		case "recipientAccountId":
 			r.account = w.text()
 		case "readOnly":
-			r.readOnly = bytes.HasPrefix(w.b, []byte("true"))
+			r.readOnly = bytes.HasPrefix(w.b[w.at:], []byte("true"))
 			w.skip()
 		case "resources":
 			w.array(func() {

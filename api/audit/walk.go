@@ -9,6 +9,7 @@ import (
 // fields of every record, and json.Unmarshal takes ten times as long for them.
 type walker struct {
 	b   []byte
+	at  int  // of the next byte
 	bad bool // the text is not JSON as far as it was read
 }
 
@@ -60,14 +61,18 @@ func (w *walker) array(visit func()) {
 
 // next passes over blanks and then over c, if that stands there.
 func (w *walker) next(c byte) bool {
-	for len(w.b) > 0 && (w.b[0] == ' ' || w.b[0] == '\t') {
-		w.b = w.b[1:]
+	for w.at < len(w.b) {
+		switch w.b[w.at] {
+		case c:
+			w.at++
+			return true
+		case ' ', '\t':
+			w.at++
+		default:
+			return false
+		}
 	}
-	if len(w.b) == 0 || w.b[0] != c {
-		return false
-	}
-	w.b = w.b[1:]
-	return true
+	return false
 }
 
 // text reads a string; nil for another value. It points into the line unless the string has escapes.
@@ -89,53 +94,43 @@ func (w *walker) text() []byte {
 
 // quoted returns what stands before the closing quote and goes behind it.
 func (w *walker) quoted() []byte {
+	rest := w.b[w.at:]
 	for from := 0; ; {
-		i := bytes.IndexByte(w.b[from:], '"')
+		i := bytes.IndexByte(rest[from:], '"')
 		if i < 0 {
-			w.bad, w.b = true, nil
+			w.bad, w.at = true, len(w.b)
 			return nil
 		}
 		end := from + i
 		slashes := 0
-		for slashes < end && w.b[end-1-slashes] == '\\' {
+		for slashes < end && rest[end-1-slashes] == '\\' {
 			slashes++
 		}
 		if slashes%2 == 1 {
 			from = end + 1
 			continue
 		}
-		raw := w.b[:end]
-		w.b = w.b[end+1:]
-		return raw
+		w.at += end + 1
+		return rest[:end]
 	}
 }
 
 // skip passes over one value.
 func (w *walker) skip() {
-	depth := 0
-	for len(w.b) > 0 {
-		c := w.b[0]
+	for depth := 0; w.at < len(w.b); {
+		c := w.b[w.at]
+		if depth == 0 && (c == ',' || c == '}' || c == ']') {
+			return // it belongs to the value around
+		}
+		w.at++
 		switch c {
 		case '"':
-			w.b = w.b[1:]
 			w.quoted()
 		case '{', '[':
 			depth++
-			w.b = w.b[1:]
 		case '}', ']':
-			if depth == 0 {
-				return // of the value around
-			}
 			depth--
-			w.b = w.b[1:]
-		case ',':
-			if depth == 0 {
-				return
-			}
-			w.b = w.b[1:]
-			continue
 		default:
-			w.b = w.b[1:]
 			continue
 		}
 		if depth == 0 {

@@ -146,7 +146,13 @@ func appendContext(b []byte, c *shape.EncryptionContext) []byte {
 	return append(b, '}')
 }
 
-func appendString(b []byte, s string) []byte { return appendText(b, s) }
+func appendString(b []byte, s string) []byte {
+	quoted := append(append(b, '"'), s...)
+	if n, wide := plainRun(quoted[len(b)+1:]); n == len(s) && !wide { // as nearly always
+		return append(quoted, '"')
+	}
+	return appendText(quoted[:len(b)], s)
+}
 
 // appendText appends a JSON string. Invalid UTF-8 becomes U+FFFD, as JSON has no way to carry it.
 func appendText[T string | []byte](b []byte, s T) []byte {
