@@ -211,6 +211,9 @@ func TestLimits(t *testing.T) {
 		fmt.Sprintf("sealed key of %d", maxSealed+1): start(1, 1, 0xa0, maxSealed>>8, 1),
 		fmt.Sprintf("chunk of %d", chunkSize+29):     start(1, 1, 0xa0, 0, 0, 0, 1, 0, 29),
 		fmt.Sprintf("chunk of %d", overhead-1):       start(1, 1, 0xa0, 0, 0, 0, 0, 0, overhead-1),
+		"not a snapshot of a region":                 make([]byte, 20),
+		"file: cut off":                              start(1, maxHeader),
+		": cut off":                                  start(1, 1, 0xa0, maxSealed>>8, 0),
 		"cut off":                                    start(1, 1, 0xa0, 0, 0, 0, 1, 0, 28),
 	} {
 		if err := check(file); !errors.Is(err, ErrFile) || !strings.Contains(err.Error(), what) {
