@@ -18,6 +18,10 @@ import (
 const workerEnv = "TRENT_TEST_STORE_WORKER"
 
 func TestMain(m *testing.M) {
+	if script, ok := os.LookupEnv(scriptEnv); ok {
+		followScript(script)
+		return
+	}
 	faults, worker := os.LookupEnv(workerEnv)
 	if !worker {
 		os.Exit(m.Run())
