@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"math/big"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -96,6 +97,28 @@ func TestRootsAreAuthorities(t *testing.T) {
 		}
 		if r, err := attest.ParseRoots(append(bytes.Clone(a.PEM), pem.EncodeToMemory(&pem.Block{Type: c.more, Bytes: b})...)); err == nil || !strings.Contains(err.Error(), c.want) || r != nil {
 			t.Errorf("%s behind a root: %v, want %q", name, err, c.want)
+		}
+	}
+}
+
+// TestUnreadableParts: a part of the largest size is still read, and a signature of another length is none.
+func TestUnreadableParts(t *testing.T) {
+	a := must[*attesttest.Authority](t)(attesttest.NewAuthority())
+	roots := must[*attest.Roots](t)(attest.ParseRoots(a.PEM))
+	key := must[*rsa.PrivateKey](t)(publishedrsa.Generate(2048))
+	with := func(member string, value any) []byte {
+		return must[[]byte](t)(a.Document(&key.PublicKey, map[int][]byte{0: image}, func(p attesttest.Payload) { p[member] = value }))
+	}
+	padded := with("nonce", nil)
+	padded[len(padded)-97]++ // the signature's length: its second number gets a leading zero
+	for want, document := range map[string][]byte{
+		"its certificate cannot be read": with("certificate", make([]byte, 4096)),
+		"chain cannot be read":           with("cabundle", [][]byte{make([]byte, 4096)}),
+		"no RSA key":                     with("public_key", make([]byte, 1024)),
+		"signature is not":               slices.Insert(padded, len(padded)-48, 0),
+	} {
+		if _, err := roots.Verify(document, time.Now()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
 		}
 	}
 }
