@@ -6,6 +6,12 @@ var (
 	OpenAuthority    = (*Members).openAuthority
 	WrappedFor       = wrappedFor
 	Settled          = (*Members).settled
+	KeepCertificate  = (*Members).keepCertificate
+	KeepPlace        = (*Members).keepPlace
+	Lost             = (*Members).lost
+	RotationStep     = (*Members).rotationStep
+	FetchDomain      = (*Members).fetchDomain
+	Take             = (*Joining).take
 )
 
 // Announcement is what a node tells of itself.
@@ -13,3 +19,12 @@ type Announcement = announcement
 
 // Wake makes Keep look for work.
 func Wake(m *Members) { m.wake.Wake() }
+
+// The messages of a join.
+type (
+	JoinRequest = joinRequest
+	JoinAnswer  = joinAnswer
+)
+
+// SaveWith sets how certificates are saved, as Keep does.
+func SaveWith(m *Members, save saveFunc) { m.save = save }
