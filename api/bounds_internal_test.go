@@ -1,0 +1,175 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/trentkms/trent/api/sts"
+	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/fault"
+	"github.com/trentkms/trent/region/iam"
+	"github.com/trentkms/trent/region/policy"
+	"github.com/trentkms/trent/region/shape"
+)
+
+// TestBodyMemory: large bodies share a bounded memory, and however reading ends, the body is wiped and its part given back.
+func TestBodyMemory(t *testing.T) {
+	text := func(n int) io.Reader { return strings.NewReader(strings.Repeat("x", n)) }
+	for i, c := range []struct {
+		body  io.Reader
+		taken int64
+		want  error
+	}{
+		{text(maxBody), 0, nil},
+		{text(maxBody + 1), 0, fault.RequestEntityTooLargeException},
+		{text(maxKept / 4), maxBodyMemory, nil},
+		{text(maxKept + 1), maxBodyMemory, fault.ServiceUnavailable},
+		{iotest.TimeoutReader(text(9)), 0, fault.RequestAbortedException},
+	} {
+		x := &exchange{srv: new(Server), r: &http.Request{ContentLength: -1, Body: io.NopCloser(c.body)}}
+		x.srv.bodyMemory.Store(c.taken)
+		err := x.readBody(httptest.NewRecorder())
+		body := x.body
+		x.wipe()
+		x.wipe()
+		if !errors.Is(err, c.want) || x.srv.bodyMemory.Load() != c.taken || x.body != nil || len(body) > maxKept && bytes.Contains(body, []byte("x")) {
+			t.Errorf("body %d: %v; %d bytes stay taken", i, err, x.srv.bodyMemory.Load())
+		}
+	}
+	if x := (&exchange{srv: new(Server)}); x.reserve(maxBodyMemory) != nil || x.reserve(1) == nil {
+		t.Error("the memory does not end at its bound")
+	}
+	small := make([]byte, 4)
+	if b, err := readAll(text(9), small[:0], nil); err != nil || string(b) != "xxxxxxxxx" || small[0] != 0 {
+		t.Errorf("read %q, %v; the outgrown buffer has %q", b, err, small)
+	}
+}
+
+// TestSecretsEndWithTheRequest: plaintexts, tokens and new credentials do not stay in memory.
+func TestSecretsEndWithTheRequest(t *testing.T) {
+	var all []shape.Secret
+	secret := func() shape.Secret {
+		all = append(all, shape.NewSecret([]byte{1}))
+		return all[len(all)-1]
+	}
+	session := func() *region.SessionCredentials { return &region.SessionCredentials{SecretAccessKey: secret()} }
+	for _, end := range []func(*queryExchange){(*queryExchange).wipe, func(x *queryExchange) { x.fail(io.EOF) }} {
+		for _, out := range []any{
+			&iam.CreateAccessKeyOutput{AccessKey: &iam.AccessKey{SecretAccessKey: secret()}},
+			&iam.AssumeRoleOutput{Credentials: session()},
+			&iam.AssumeRoleWithWebIdentityOutput{Credentials: session()},
+			&iam.SessionTokenOutput{Credentials: session()},
+		} {
+			end(&queryExchange{exchange: exchange{out: out}})
+		}
+	}
+	(&queryExchange{op: sts.API().Operations["AssumeRoleWithWebIdentity"], exchange: exchange{in: &iam.AssumeRoleWithWebIdentityInput{WebIdentityToken: secret()}}}).wipe()
+	s := NewServer(Config{})
+	(&exchange{op: s.ops["Encrypt"], in: &region.EncryptInput{Plaintext: secret()}}).wipe()
+	(&exchange{op: s.ops["Decrypt"], out: &region.DecryptOutput{Plaintext: secret()}}).fail(io.EOF)
+	(&exchange{srv: s, op: s.ops["Decrypt"], out: &region.DecryptOutput{Plaintext: secret()}}).answer(httptest.NewRecorder())
+	(&exchange{srv: s, passed: &passedAnswer{Status: http.StatusOK, Body: secret().Bytes()}}).answer(httptest.NewRecorder())
+	for i, s := range all {
+		if s.Bytes()[0] != 0 {
+			t.Errorf("secret %d is still there", i)
+		}
+	}
+}
+
+// TestBoundsOfOtherRegions: what another region says of a request is taken up to each bound, and not beyond.
+func TestBoundsOfOtherRegions(t *testing.T) {
+	const id = "01234567-89ab-4def-8123-456789abcdef"
+	for over := range 2 {
+		text := func(n int) string { return strings.Repeat("~", n+over) }
+		for i, f := range []forwardedRequest{
+			{Body: []byte(text(9))}, {Header: http.Header{text(maxForwardedHead - 1): nil}}, {URI: []string{"/", "no path"}[over]},
+			{Remote: "[fe80::1%" + text(maxZone) + "]:1"}, {Remote: "[fe80::1%" + "! "[over:over+1] + "]:1"}, {TLS: &forwardedTLS{Version: tls.VersionTLS12 - uint16(over)}},
+		} {
+			f.RequestID, f.Method, f.Length, f.URI, f.Remote = id, http.MethodGet, -1, cmp.Or(f.URI, "/"), cmp.Or(f.Remote, "192.0.2.1:1")
+			r, via, err := f.request(9)
+			if (err == nil) != (over == 0) || err == nil && ((&exchange{r: r, via: via}).forwarded().TLS == nil) != (f.TLS == nil) {
+				t.Errorf("request %d, %d over the bound: %v", i, over, err)
+			}
+		}
+		for i, q := range []region.Question{
+			{Regions: slices.Repeat([]string{"eu-west-1"}, maxSet+over)}, {Regions: []string{"eu-west-1" + text(0)}},
+			{Caller: region.Claim{UserAgent: text(maxAgent)}}, {Caller: region.Claim{AccessKeyID: text(128)}},
+		} {
+			if q.RequestID, q.Caller.SourceIP = id, "192.0.2.1"; validClaim(&q) != (over == 0) {
+				t.Errorf("question %d, %d over the bound, is misjudged", i, over)
+			}
+		}
+	}
+	for _, passes := range []bool{false, true} {
+		for _, message := range []string{"{", "{}"} {
+			if _, err := NewServer(Config{PassOn: passes}).ServePassed(t.Context(), "eu-west-1", []byte(message)); err == nil || (err.Error() == "unreadable request") != passes {
+				t.Errorf("%s, with one endpoint %v: %v", message, passes, err)
+			}
+		}
+	}
+}
+
+// TestPolicyCaches: a document is compiled once, until its cache is full and starts over.
+func TestPolicyCaches(t *testing.T) {
+	plain, bound := new(policyCache), new(boundCache)
+	for _, get := range []func(string) (*policy.Policy, error){plain.get, func(document string) (*policy.Policy, error) {
+		return bound.get(owned{id: document}, 1, document, nil, policy.KeyPolicy)
+	}} {
+		of := func(digit string) *policy.Policy {
+			p, _ := get(policy.DefaultKeyPolicy("aws", strings.Repeat(digit, 12)))
+			return p
+		}
+		first := of("1")
+		if of("2") == first || of("1") != first {
+			t.Error("a document is not found again")
+		}
+		plain.size.Store(maxPolicyBytes)
+		bound.size.Store(maxPolicyBytes)
+		if third := of("3"); of("1") == first || of("3") != third {
+			t.Error("the cache has not started over once")
+		}
+		if _, err := get("{"); err == nil {
+			t.Error("a broken document compiles")
+		}
+	}
+}
+
+// TestBrokenTables: the program does not start with a row that cannot work.
+func TestBrokenTables(t *testing.T) {
+	good := Operations()[0]
+	for want, ops := range map[string][]*Operation{"twice": {good, good}, "states": {{}}, "repeat": {{Row: Row{Class: Write, States: good.States}}}} {
+		func() {
+			defer func() {
+				if said, _ := recover().(string); !strings.Contains(said, want) {
+					t.Errorf("%q, want %q", said, want)
+				}
+			}()
+			newTable(ops)
+		}()
+	}
+}
+
+// TestChangedRates: rates replace or remove quotas in a copy of the profile, and mistakes are refused.
+func TestChangedRates(t *testing.T) {
+	one, err := QuotaProfile(nil).With(map[string]float64{quotaRSA: 2})
+	none, _ := one.With(map[string]float64{quotaRSA: 0})
+	q := &Quotas{Default: one, Accounts: map[string]QuotaProfile{"1": none}}
+	if err != nil || q.of("2")[quotaRSA].Rate() != 2 || len(q.of("1")) != 0 {
+		t.Errorf("%+v, %v", q, err)
+	}
+	for name, rate := range map[string]float64{"none": 1, quotaRSA: -1} {
+		_, configured := one.With(map[string]float64{name: rate})
+		if _, set := RequestRate(name, rate); set == nil || configured == nil {
+			t.Errorf("%s at %v: %v, %v", name, rate, set, configured)
+		}
+	}
+}
