@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // The file is read here page by page, without bbolt, which trusts what it reads: on an impossible page it panics, even in its own
@@ -55,6 +56,13 @@ func inspect(path string, wait time.Duration) ([]stretch, error) {
 	lock, err := bbolt.Open(path, 0o600, boltOptions(wait, true))
 	if lock != nil {
 		defer func() { _ = lock.Close() }()
+	}
+	if errors.Is(err, bolterrors.ErrTimeout) {
+		return nil, err // a file that is being written would look damaged
+	}
+	st, statErr := f.Stat() // it may have grown while the lock was awaited
+	if statErr != nil {
+		return nil, statErr
 	}
 	entries, damage := inspectPages(f, st.Size())
 	if damage != nil {
