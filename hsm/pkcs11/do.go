@@ -105,7 +105,9 @@ func wipe(v any) {
 	case []byte:
 		clear(v)
 	case *[32]byte:
-		clear(v[:])
+		if v != nil { // a call that failed early has no result
+			clear(v[:])
+		}
 	}
 }
 

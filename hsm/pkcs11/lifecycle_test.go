@@ -173,3 +173,15 @@ func TestSlowGeneration(t *testing.T) {
 		})
 	}
 }
+
+// TestAbandonedCallFails: a call that fails after its caller has left has no result to wipe.
+func TestAbandonedCallFails(t *testing.T) {
+	staged(t, func(t *testing.T, s *stage) {
+		k := s.key(hsm.Symmetric, hsm.UseDerive)
+		s.m.closeIdle(s.conn)
+		s.token.play(script{"Open#1": func() error { time.Sleep(DefaultCallTimeout + 1); return errDevice }})
+		expect(t, "late", k.DeriveKey(t.Context(), nil, new([32]byte)), hsm.ErrUnavailable)
+		time.Sleep(time.Minute)
+		expect(t, "afterwards", k.DeriveKey(t.Context(), nil, new([32]byte)), nil)
+	})
+}
