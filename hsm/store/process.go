@@ -66,6 +66,7 @@ func start(command []string, h *HSM, log *slog.Logger) (*process, error) {
 	cmd.Stdin, cmd.ExtraFiles = theirs, []*os.File{answers}
 	cmd.Stderr = &crash{log: log, hsm: h.Name}
 	cmd.WaitDelay = time.Second
+	cmd.Env = []string{} // nil would pass on everything, the node's PIN included
 	for _, name := range []string{"PATH", "HOME", "LANG", "TZ", "LD_LIBRARY_PATH", "TMPDIR"} {
 		if v, ok := os.LookupEnv(name); ok {
 			cmd.Env = append(cmd.Env, name+"="+v)
