@@ -356,3 +356,26 @@ func TestOnlyItsOwnHeadSpeaksForASegment(t *testing.T) {
 		equal(t, "a segment without times is skipped", (&searcher{dir: dir, f: Filter{To: testTime}}).skips(s), h.Segment == 1)
 	}
 }
+
+func TestMergeKeepsRecordsWithoutID(t *testing.T) {
+	if entries, next := Merge(1, []Page{{Entries: []Entry{{Cursor: "a"}, {Cursor: "b"}}}}); len(entries) != 1 || next[0] != "a" {
+		t.Errorf("%d entries, then %q: the second record is skipped", len(entries), next)
+	}
+}
+
+// A damaged size in a compressed segment must neither allocate gigabytes nor reach outside its member.
+func TestImpossibleSizesOfMembers(t *testing.T) {
+	for name, damage := range map[string]func([]byte){
+		"text":   func(b []byte) { b[len(b)-len(packEnd)-1] = 255 },
+		"member": func(b []byte) { b[16], b[17] = 7, 0 },
+	} {
+		var b bytes.Buffer
+		if err := pack(&b, strings.NewReader("abc"), noPause); err != nil {
+			t.Fatal(err)
+		}
+		damage(b.Bytes())
+		if _, err := newSegmentFile(bytes.NewReader(b.Bytes()), noPause, "f.gz", int64(b.Len())); err == nil || !strings.Contains(err.Error(), "damaged at byte 0") {
+			t.Errorf("size of the %s: %v", name, err)
+		}
+	}
+}

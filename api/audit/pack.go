@@ -93,7 +93,11 @@ func (s *segmentFile) members(size int64) error {
 		if _, err := s.src.ReadAt(tail[:], offset+int64(n)-4); err != nil {
 			return fmt.Errorf("audit: %s ends early: %w", s.name, err)
 		}
-		if text := binary.LittleEndian.Uint32(tail[:]); text > 0 {
+		text := binary.LittleEndian.Uint32(tail[:])
+		if n < len(packEnd) || text > 1<<16 { // the format's smallest member, and its largest text
+			return fmt.Errorf("audit: %s is damaged at byte %d", s.name, offset)
+		}
+		if text > 0 {
 			s.packed = append(s.packed, member{s.size, offset, n})
 			s.size += int64(text)
 		}

@@ -257,10 +257,10 @@ func Merge(limit int, pages []Page) (entries []Entry, next []string) {
 		}
 		e := pages[best].Entries[taken[best]]
 		taken[best]++
-		if e.EventID != "" && seen[e.EventID] {
+		if seen[e.EventID] {
 			continue
 		}
-		seen[e.EventID] = true
+		seen[e.EventID] = e.EventID != "" // records without an id are no copies of each other
 		entries = append(entries, e)
 	}
 	for i, p := range pages {
