@@ -29,7 +29,7 @@ func (g *Guardrails) Of(st *fsm.State, c *region.Caller) ([]*policy.Policy, erro
 		return nil, nil
 	}
 	row := st.AccountLimits(c.Account)
-	if row == nil || len(row.Guardrails) == 0 || c.Standing != nil && iam.ServiceLinked(c.Standing.Identity) {
+	if row == nil || len(row.Guardrails) == 0 || c.Standing != nil && iam.OnlyForService(c.Standing.Identity) {
 		return nil, nil
 	}
 	if v, ok := g.m.Load(c.Account); ok && v.(*guarded).row == row {

@@ -2,6 +2,7 @@ package iam
 
 import (
 	"context"
+	"strconv"
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
@@ -57,6 +58,17 @@ func ServiceLinked(i *fsm.Identity) bool {
 	return i.Type == fsm.IdentityRole && strings.HasPrefix(i.Path, linkedPath) && strings.HasPrefix(i.Name, linkedPrefix)
 }
 
+// OnlyForService reports whether an identity is a service-linked role that nobody but its service can assume. Path and name do not prove that:
+// CreateRole accepts them with any trust policy, which cannot be changed afterwards.
+func OnlyForService(i *fsm.Identity) bool {
+	return ServiceLinked(i) && i.Trust == linkedTrust(strings.TrimSuffix(i.Path[len(linkedPath):], "/"))
+}
+
+// linkedTrust is the trust policy of a service's role.
+func linkedTrust(service string) string {
+	return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"Service":[` + strconv.Quote(service) + `]},"Action":["sts:AssumeRole"]}]}`
+}
+
 func unmodifiable(i *fsm.Identity) error {
 	return iamfault.UnmodifiableEntity("Cannot perform the operation on the protected role '%s' - this role is only modifiable by AWS", i.Name)
 }
@@ -100,7 +112,7 @@ func (s Service) CreateServiceLinkedRole(ctx context.Context, c *region.Call, in
 	i := fsm.Identity{
 		Account: c.Caller.Account, Type: fsm.IdentityRole, Name: name, Path: linkedPath + in.AWSServiceName + "/", CreatedAt: c.Millis(),
 		Description: in.Description.Value, MaxSession: defaultSession,
-		Trust: `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"Service":["` + in.AWSServiceName + `"]},"Action":["sts:AssumeRole"]}]}`,
+		Trust: linkedTrust(in.AWSServiceName),
 	}
 	if err := s.fillIdentity(ctx, c, &i, shape.Opt[string]{}, nil); err != nil {
 		return nil, err
