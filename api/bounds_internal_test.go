@@ -67,6 +67,7 @@ func TestSecretsEndWithTheRequest(t *testing.T) {
 			&iam.CreateAccessKeyOutput{AccessKey: &iam.AccessKey{SecretAccessKey: secret()}},
 			&iam.AssumeRoleOutput{Credentials: session()},
 			&iam.AssumeRoleWithWebIdentityOutput{Credentials: session()},
+			&iam.GetFederationTokenOutput{Credentials: session()},
 			&iam.SessionTokenOutput{Credentials: session()},
 		} {
 			end(&queryExchange{exchange: exchange{out: out}})

@@ -41,6 +41,7 @@ func (x *exchange) pass(w http.ResponseWriter, d door) {
 		err = fault.Unavailable(errors.New("too many requests in flight"))
 	}
 	if err != nil {
+		x.work = work.New(x.r.Context()) // the zero budget would count as spent
 		d.fail(err)
 		d.answer(w)
 		return

@@ -72,6 +72,8 @@ func wipeCredentials(out any) {
 		o.Credentials.SecretAccessKey.Wipe()
 	case *iam.AssumeRoleWithWebIdentityOutput:
 		o.Credentials.SecretAccessKey.Wipe()
+	case *iam.GetFederationTokenOutput:
+		o.Credentials.SecretAccessKey.Wipe()
 	case *iam.SessionTokenOutput:
 		o.Credentials.SecretAccessKey.Wipe()
 	}

@@ -207,7 +207,7 @@ func (w *subject) result(req *policy.Request, resource string) EvaluationResult 
 		EvalActionName: req.Action, EvalResourceName: resource,
 		MatchedStatements: []MatchedStatement{}, MissingContextValues: []string{}, Steps: []Step{},
 	}
-	bounded, railed, missing := false, allowance{}, make(map[string]bool)
+	bounded, railed, missing := allowance{}, allowance{}, make(map[string]bool)
 	x := policy.ExplainEach(req, func(st *policy.StatementResult) {
 		for i := range st.Conditions {
 			if cond := &st.Conditions[i]; cond.Absent && st.Action && st.Resource && !missing[cond.Key] {
@@ -218,11 +218,12 @@ func (w *subject) result(req *policy.Request, resource string) EvaluationResult 
 		if !st.Matches {
 			return
 		}
-		bounded = bounded || st.PolicyType == policy.PermissionsBoundary && st.Effect == policy.Allow
 		source := st.PolicyType.String()
 		switch st.PolicyType {
 		case policy.IdentityBasedPolicy:
 			source = w.names[st.Policy]
+		case policy.PermissionsBoundary:
+			bounded.add(st.Effect)
 		case policy.ServiceControlPolicy:
 			source = w.rails[st.Policy]
 			railed.add(st.Effect)
@@ -236,7 +237,7 @@ func (w *subject) result(req *policy.Request, resource string) EvaluationResult 
 		}
 	}
 	if w.Boundary != nil {
-		r.Boundary = &BoundaryDetail{bounded}
+		r.Boundary = &BoundaryDetail{bounded.allowed && !bounded.denied}
 	}
 	if len(w.guardrails) > 0 {
 		r.Organizations = &OrganizationsDetail{railed.allowed && !railed.denied}

@@ -166,14 +166,12 @@ func iamTags(tags []region.IAMTag) ([]fsm.Tag, error) {
 		if region.ReservedTag(t.Key) {
 			return nil, iamfault.InvalidInput("Tag keys that begin with aws: are reserved.")
 		}
+		if slices.ContainsFunc(rows[:i], func(r fsm.Tag) bool { return strings.EqualFold(r.Key, t.Key) }) {
+			return nil, iamfault.InvalidInput("Duplicate tag keys found. Please note that Tag keys are case insensitive.")
+		}
 		rows[i] = fsm.Tag{Key: t.Key, Value: t.Value}
 	}
 	slices.SortFunc(rows, func(a, b fsm.Tag) int { return strings.Compare(a.Key, b.Key) })
-	for i := 1; i < len(rows); i++ {
-		if strings.EqualFold(rows[i-1].Key, rows[i].Key) {
-			return nil, iamfault.InvalidInput("Duplicate tag keys found. Please note that Tag keys are case insensitive.")
-		}
-	}
 	return rows, nil
 }
 
