@@ -60,7 +60,10 @@ type grantLab struct {
 	refusal error
 }
 
-func newGrantLab(t testing.TB) *grantLab {
+func newGrantLab(t testing.TB) *grantLab { return newGrantLabIn(t, "us-east-1") }
+
+// newGrantLabIn is a lab of any region. Its clients sign for us-east-1 all the same.
+func newGrantLabIn(t testing.TB, name string) *grantLab {
 	t.Helper()
 	l := &grantLab{t: t, clients: make(map[string]*kms.Client)}
 	module, err := soft.Open(soft.Options{GenerateRSA: publishedrsa.Generate, InMemory: true})
@@ -89,8 +92,8 @@ func newGrantLab(t testing.TB) *grantLab {
 	}
 	t.Cleanup(func() { _ = l.node.Close() })
 	l.service = region.New(region.Config{
-		Partition: "aws", Region: "us-east-1", Cluster: l, HSM: l.hsm, BuiltIn: api.BuiltInPolicies("aws"),
-		Record:      func(ev region.InternalEvent) []byte { return api.InternalRecord("us-east-1", ev) },
+		Partition: "aws", Region: name, Cluster: l, HSM: l.hsm, BuiltIn: api.BuiltInPolicies("aws"),
+		Record:      func(ev region.InternalEvent) []byte { return api.InternalRecord(name, ev) },
 		Attestation: enclaves().roots,
 	})
 	l.initialize()

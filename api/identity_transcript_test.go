@@ -29,6 +29,11 @@ var writeIdentities = flag.Bool("write-identities", false, "write the answers in
 
 // handle gives a handler a request ("POST /") with headers, as name and value in turn. It is signed unless who is nil.
 func (l *grantLab) handle(h http.Handler, who *login, service, request, body string, headers ...string) *httptest.ResponseRecorder {
+	return l.handleIn("us-east-1", h, who, service, request, body, headers...)
+}
+
+// handleIn is handle with a signature for any region.
+func (l *grantLab) handleIn(name string, h http.Handler, who *login, service, request, body string, headers ...string) *httptest.ResponseRecorder {
 	l.t.Helper()
 	method, path, _ := strings.Cut(request, " ")
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
@@ -36,7 +41,7 @@ func (l *grantLab) handle(h http.Handler, who *login, service, request, body str
 		r.Header.Set(pair[0], pair[1])
 	}
 	if who != nil {
-		signer := must(sigv4.NewSigner(sigv4.Credentials{AccessKeyID: who.id, SecretAccessKey: []byte(who.secret), SessionToken: who.token}, "us-east-1", service))(l.t)
+		signer := must(sigv4.NewSigner(sigv4.Credentials{AccessKeyID: who.id, SecretAccessKey: []byte(who.secret), SessionToken: who.token}, name, service))(l.t)
 		if err := signer.Sign(r, sha256.Sum256([]byte(body)), now()); err != nil {
 			l.t.Fatal(err)
 		}

@@ -372,3 +372,12 @@ func spent(b *work.Budget) int {
 	steps, _ := b.Spent()
 	return steps
 }
+
+// TestUnfinishedVariables: what only begins like a variable is none.
+func TestUnfinishedVariables(t *testing.T) {
+	for _, text := range []string{"$a}", "${a", "${a,b'}", "${a,'b}", "${a,'b'c}", "${ }", "${*,"} {
+		if _, n := parseVariable(text); n != 0 {
+			t.Errorf("%s begins with a variable of %d bytes", text, n)
+		}
+	}
+}
