@@ -334,9 +334,9 @@ func TestTailWaitsForWhatComes(t *testing.T) {
 }
 
 func TestFieldsOfOtherTypesArePassedOver(t *testing.T) {
-	var r traits
+	var r traitReader
 	equal(t, "read", r.read([]byte(`{"resources":null,"eventName":[1],"eventID":"e"}`)), true)
-	equal(t, "fields", r, traits{eventID: []byte("e")})
+	equal(t, "fields", r.traits, traits{eventID: []byte("e")})
 	for _, text := range []string{`{"eventID":"\x"}`, `{"resources":[{}}`, `{"a" 1}`} {
 		equal(t, text, r.read([]byte(text)), false)
 	}

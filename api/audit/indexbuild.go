@@ -21,7 +21,8 @@ type indexer struct {
 	terms  [termKinds]map[string]*posting
 	ids    []entry // eventIDs, one per record
 	uses   map[useKey]*useCount
-	r      traits
+	r      traitReader
+	noted  uint32 // the block for which the terms in r were added last
 
 	// recent has the term that was found last at each place of traits.each: most records share theirs with the one before.
 	recent [16]struct {
@@ -73,6 +74,15 @@ func (x *indexer) line(l oneLine) {
 	if len(x.r.eventID) > 0 {
 		x.ids = append(x.ids, entry{hash: hashOf(termEventID, x.r.eventID), first: block})
 	}
+	if !x.r.repeated || block != x.noted {
+		x.addTerms(block)
+	}
+	x.use(eventTimeOf(l.text[:t.record]), t.index > 0)
+}
+
+// addTerms notes that a block has the terms of the record in x.r.
+func (x *indexer) addTerms(block uint32) {
+	x.noted = block
 	place := 0
 	x.r.each(func(kind termKind, value []byte) {
 		last := &x.recent[place%len(x.recent)]
@@ -89,7 +99,6 @@ func (x *indexer) line(l oneLine) {
 		}
 		last.add(block)
 	})
-	x.use(eventTimeOf(l.text[:t.record]), t.index > 0)
 }
 
 func (p *posting) add(block uint32) {

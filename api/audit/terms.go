@@ -77,44 +77,39 @@ type traits struct {
 
 type resourceTraits struct{ arn, kind []byte }
 
-// read takes the fields out of an encoded record; false if it is not JSON.
-func (r *traits) read(rec []byte) bool {
-	*r = traits{resources: r.resources[:0], named: r.named[:0]}
-	w := walker{b: rec}
-	w.object(func(key []byte) {
-		switch string(key) {
-		case "userIdentity":
-			r.identity(&w)
-		case "eventID":
-			r.eventID = w.text()
-		case "eventName":
-			r.eventName = w.text()
-		case "eventSource":
-			r.eventSource = w.text()
-		case "errorCode":
-			r.errorCode = w.text()
-		case "recipientAccountId":
-			r.account = w.text()
-		case "readOnly":
-			r.readOnly = bytes.HasPrefix(w.b[w.at:], []byte("true"))
-			w.skip()
-		case "resources":
-			w.array(func() {
-				var x resourceTraits
-				pick(&w, "ARN", &x.arn, "type", &x.kind)
-				r.resources = append(r.resources, x)
-			})
-		case "responseElements", "serviceEventDetails":
-			var id []byte
-			pick(&w, "keyId", &id, "", nil)
-			if len(id) > 0 {
-				r.named = append(r.named, id)
-			}
-		default:
-			w.skip()
+// member reads the value of one member of a record.
+func (r *traits) member(key []byte, w *walker) {
+	switch string(key) {
+	case "userIdentity":
+		r.identity(w)
+	case "eventID":
+		r.eventID = w.text()
+	case "eventName":
+		r.eventName = w.text()
+	case "eventSource":
+		r.eventSource = w.text()
+	case "errorCode":
+		r.errorCode = w.text()
+	case "recipientAccountId":
+		r.account = w.text()
+	case "readOnly":
+		r.readOnly = bytes.HasPrefix(w.b[w.at:], []byte("true"))
+		w.skip()
+	case "resources":
+		w.array(func() {
+			var x resourceTraits
+			pick(w, "ARN", &x.arn, "type", &x.kind)
+			r.resources = append(r.resources, x)
+		})
+	case "responseElements", "serviceEventDetails":
+		var id []byte
+		pick(w, "keyId", &id, "", nil)
+		if len(id) > 0 {
+			r.named = append(r.named, id)
 		}
-	})
-	return !w.bad
+	default:
+		w.skip()
+	}
 }
 
 func (r *traits) identity(w *walker) {
