@@ -42,14 +42,17 @@ type vigil struct {
 
 // watchSilence makes this node stand for election when its leader has been silent for HeartbeatTimeout.
 func (n *Node) watchSilence() {
-	if n.cfg.Transport == nil || n.cfg.mutation.noVigil {
-		return // nobody else could lead
+	if n.cfg.mutation.noVigil {
+		return
 	}
 	v := &vigil{limit: n.cfg.HeartbeatTimeout, looked: time.Now(), awake: time.Now()}
 	if n.alone() { // there is no leader whose silence could be waited for
 		n.past.sure.Store(true) // nor is there a voter to ask: recall may not have got that far, and the first election would fail
 		v.lowered = true
 		n.setTimeout(v.limit)
+	}
+	if n.cfg.Transport == nil {
+		return // nobody else could lead
 	}
 	tick := time.NewTicker(v.limit / silenceTicks)
 	defer tick.Stop()

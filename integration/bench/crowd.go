@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -36,10 +35,8 @@ func openCrowd(ctx context.Context, m *member, like string) (*crowd, error) {
 	if err != nil {
 		return nil, err
 	}
-	const timeout = 20 * time.Millisecond // there is nobody to wait for
 	n, err := cluster.Open(cluster.Config{
 		Dir: filepath.Join(m.dir, "data", "raft"), FSM: machine, Fatal: fatal, SnapshotThreshold: 1 << 40,
-		HeartbeatTimeout: timeout, ElectionTimeout: timeout, LeaseTimeout: timeout,
 	})
 	if err != nil {
 		return nil, err

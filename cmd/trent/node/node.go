@@ -145,7 +145,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	reached, knows := n.recorded(raftDir, id)
 	cc := cluster.Config{
 		Dir: raftDir, FSM: machine, Fatal: n.fatal, Logger: log, Bootstrap: bootstrap, NodeID: id, Unfit: n.unfit,
-		HeartbeatTimeout: soloTimeout, ElectionTimeout: soloTimeout, LeaseTimeout: soloTimeout, Recorded: reached, RecordedIn: knows,
+		Recorded: reached, RecordedIn: knows,
 	}
 	if cfg.Cluster != nil {
 		if err := n.openPort(id, machine, &cc); err != nil {
@@ -308,9 +308,6 @@ func (n *Node) Readable(ctx context.Context) error {
 		}
 	}
 }
-
-// soloTimeout is how long a node without a cluster block waits before it elects itself: nobody else could be the leader.
-const soloTimeout = 20 * time.Millisecond
 
 // Work starts what the node does without being asked.
 func (n *Node) Work() {
