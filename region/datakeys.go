@@ -183,12 +183,16 @@ func (s *Service) GenerateRandom(ctx context.Context, c *Call, in *GenerateRando
 		if err != nil {
 			return nil, err
 		}
-		return &GenerateRandomOutput{Plaintext: shape.NewSecret(b)}, nil
+		return randomOutput(c, b)
 	}
 	b := make([]byte, in.NumberOfBytes.Value)
 	if err := s.cfg.HSM.Random(ctx, b); err != nil {
 		return nil, hsmFault(err)
 	}
+	return randomOutput(c, b)
+}
+
+func randomOutput(c *Call, b []byte) (*GenerateRandomOutput, error) {
 	out := &GenerateRandomOutput{Plaintext: shape.NewSecret(b)}
 	return out, c.forRecipient(&out.Plaintext, &out.CiphertextForRecipient)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keyspec"
+	"github.com/trentkms/trent/region/keystate"
 	"github.com/trentkms/trent/region/shape"
 	"github.com/trentkms/trent/region/work"
 )
@@ -286,7 +287,7 @@ func (q *keySearch) property(name string, k *fsm.Key) string {
 	case "KeyUsage":
 		return k.Usage
 	case "KeyState":
-		return string(State(k, q.call.Now))
+		return string(keystate.Compute(FactsIn(q.call.State, k, q.call.Now)))
 	case "KeyManager":
 		return k.Manager
 	case "Origin":

@@ -211,10 +211,28 @@ func (s *Service) DeleteServedStore(ctx context.Context, name string) error {
 	return s.ProposeOperator(ctx, st, &fsm.DeleteServedStore{Name: name}, s.servedEvent("DeleteServedStore", name))
 }
 
+func (w *ServedKeyWish) check() error {
+	if w.ID != "" && !servedID.MatchString(w.ID) {
+		return fmt.Errorf("%w: an external key id has 1 to 128 letters, digits and any of '.', '_' and '-'", ErrServedWish)
+	}
+	if w.Use == nil {
+		return nil
+	}
+	for _, use := range *w.Use {
+		if use != xks.UsageEncrypt && use != xks.UsageDecrypt {
+			return fmt.Errorf("%w: a key is used to %s or %s, not %q", ErrServedWish, xks.UsageEncrypt, xks.UsageDecrypt, use)
+		}
+	}
+	return nil
+}
+
 // ServeKey adds a key to a served store, or changes what it may be used for.
 func (s *Service) ServeKey(ctx context.Context, name string, wish ServedKeyWish) (*ServedKeyInfo, error) {
 	st, _, err := s.servedStore(ctx, name)
 	if err != nil {
+		return nil, err
+	}
+	if err := wish.check(); err != nil { // before a key is made for it
 		return nil, err
 	}
 	if wish.Key == "" {
@@ -246,15 +264,7 @@ func (s *Service) ServeKey(ctx context.Context, name string, wish ServedKeyWish)
 	if row.ID == "" {
 		row.ID = k.ID
 	}
-	if !servedID.MatchString(row.ID) {
-		return nil, fmt.Errorf("%w: an external key id has 1 to 128 letters, digits and any of '.', '_' and '-'", ErrServedWish)
-	}
 	if wish.Use != nil {
-		for _, use := range *wish.Use {
-			if use != xks.UsageEncrypt && use != xks.UsageDecrypt {
-				return nil, fmt.Errorf("%w: a key is used to %s or %s, not %q", ErrServedWish, xks.UsageEncrypt, xks.UsageDecrypt, use)
-			}
-		}
 		row.NoEncrypt, row.NoDecrypt = !slices.Contains(*wish.Use, xks.UsageEncrypt), !slices.Contains(*wish.Use, xks.UsageDecrypt)
 	}
 	return s.servedKey(&row), s.putServedKey(ctx, st, &row, "PutServedKey")
