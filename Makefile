@@ -106,8 +106,8 @@ simulate: ## simulate years of regions in virtual time, with new seeds for DURAT
 	$(GO) test -count=1 -timeout 0 -run '^TestLives$$' -v ./integration/simulate -simulate.shorten $(if $(SEED),-simulate.seed $(SEED),-simulate.duration $(DURATION))
 
 CHANGED = api,region,cluster,fsm,hsm
-mutants: ## make COUNT small changes to the program, one at a time, and list those that no test notices; SEED repeats a draw, IN names the folders
-	$(GO) run ./integration/mutants -seed $(or $(SEED),0) -count $(or $(COUNT),50) -in $(or $(IN),$(CHANGED))
+mutants: ## make COUNT small changes to the program, one at a time, and list those that no test notices; SEED repeats a draw, DRAWS makes several, IN names the folders
+	$(GO) run ./integration/mutants -seed $(or $(SEED),0) -draws $(or $(DRAWS),1) -count $(or $(COUNT),50) -in $(or $(IN),$(CHANGED))
 
 package: ## build the files of a release in dist/; KEY names the OpenPGP key that signs them, ONLY selects platforms (linux/amd64,…)
 	@.ci/tools package

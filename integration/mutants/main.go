@@ -8,38 +8,55 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io/fs"
-	"maps"
 	"math/rand/v2"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
+	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/trentkms/trent/integration/trenttest"
 )
 
-// broad are packages whose tests run much of the program.
-const broad = "./api,./region,./integration/simulate,./cmd/trent/node,./cmd/trent,./integration"
+// broad are packages whose tests run much of the program, the quickest first.
+const broad = "./hsm/soft,./region,./region/membership,./region/federation,./api,./integration/simulate,./cmd/trent/node,./cmd/trent,./integration,./integration/cluster"
+
+// many is the number of changes from which some will get as far as the last of these packages. Their tests then need not wait for their turn.
+const many = 20
+
+// options are the flags.
+type options struct {
+	seed               uint64
+	draws, count, side int
+	trees, also        string
+}
 
 func main() {
-	seed := flag.Uint64("seed", 0, "the draw; 0: a new one")
-	count := flag.Int("count", 50, "how many changes to draw")
-	trees := flag.String("in", "api,region,cluster,fsm,hsm", "files and folders to change, these with everything below them")
-	also := flag.String("also", broad, "packages whose tests may notice what those of the changed package miss")
-	side := flag.Int("side", runtime.NumCPU(), "how many tests run side by side")
+	var o options
+	flag.Uint64Var(&o.seed, "seed", 0, "the first draw; 0: a new one")
+	flag.IntVar(&o.draws, "draws", 1, "how many draws share the build, each with the next seed")
+	flag.IntVar(&o.count, "count", 50, "how many changes a draw has")
+	flag.StringVar(&o.trees, "in", "api,region,cluster,fsm,hsm", "files and folders to change, these with everything below them")
+	flag.StringVar(&o.also, "also", broad, "packages whose tests may notice what those of the changed package miss")
+	flag.IntVar(&o.side, "side", 2*runtime.NumCPU(), "how many tests run side by side; many wait more than they compute")
 	flag.Parse()
-	if *seed == 0 {
-		*seed = rand.Uint64()
+	if o.seed == 0 {
+		o.seed = 1 + rand.Uint64N(1e9)
 	}
-	if err := run(context.Background(), *seed, *count, *side, split(*trees), split(*also)); err != nil {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, &o); err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
 		os.Exit(1)
 	}
@@ -49,7 +66,10 @@ func split(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 }
 
-func run(ctx context.Context, seed uint64, count, side int, trees, also []string) error {
+func run(ctx context.Context, o *options) error {
+	if min(o.draws, o.count, o.side) < 1 {
+		return errors.New("-draws, -count and -side must be at least 1")
+	}
 	began := time.Now()
 	root, err := trenttest.Root()
 	if err != nil {
@@ -60,80 +80,114 @@ func run(ctx context.Context, seed uint64, count, side int, trees, also []string
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	all, err := drawChanges(root, trees, rand.New(rand.NewPCG(seed, 0)), count)
+	all, err := changesBelow(root, split(o.trees))
 	if err != nil {
 		return err
 	}
-	harmless, err := readHarmless(filepath.Join(root, "integration", "mutants", "harmless.txt"))
-	if err != nil {
-		return err
+	if len(all) == 0 {
+		return fmt.Errorf("there is nothing to change in %s", o.trees)
 	}
-	p := &program{root: root, dir: dir, changes: all, packages: map[string]*testPackage{}}
-	if err := p.build(ctx); err != nil {
-		return err
-	}
-	drawn, excused, own := 0, 0, map[string][]int{} // the numbers of a package's changes
-	for i, c := range all {
-		reason, known := harmless[c.key()]
-		switch {
-		case c.planted == "":
-			continue // it does not compile
-		case known:
-			excused++
-			fmt.Printf("%d: harmless, since %s: %s\n", i+1, reason, c)
-		default:
-			own[c.folder()] = append(own[c.folder()], i+1)
-		}
-		drawn++
-	}
-	fmt.Printf("seed %d: %d changes\n", seed, drawn)
-
-	var mu sync.Mutex
-	var open []int // what no test has noticed yet
-	err = sideBySide(side, slices.Sorted(maps.Keys(own)), func(path string) error {
-		t, err := p.tests(ctx, path)
-		if err != nil {
+	fmt.Printf("seed %d: drawing from %d changes\n", o.seed, len(all))
+	p := newProgram(root, dir, o.side)
+	for built := false; !built; { // a change that does not compile gives its place to the next one
+		p.changes = draw(all, o)
+		if built, err = p.build(ctx); err != nil {
 			return err
 		}
-		still, err := p.tryAll(ctx, 1, t, own[path])
-		mu.Lock()
-		defer mu.Unlock()
-		open = append(open, still...)
-		return err
-	})
-	for _, path := range also {
-		if err != nil || len(open) == 0 {
-			break
-		}
-		fmt.Printf("%d changes are left for the tests of %s\n", len(open), path)
-		var t *testPackage
-		if t, err = p.tests(ctx, path); err != nil {
-			break
-		}
-		tried := func(n int) bool { return all[n-1].folder() == path }
-		var still []int
-		still, err = p.tryAll(ctx, side, t, slices.DeleteFunc(slices.Clone(open), tried))
-		open = append(slices.DeleteFunc(open, func(n int) bool { return !tried(n) }), still...)
 	}
-	if err != nil {
+	verdicts := make([]verdict, len(p.changes))
+	g, ctx := errgroup.WithContext(ctx)
+	if len(p.changes) >= many {
+		for _, path := range split(o.also) {
+			g.Go(func() error { _, err := p.tests(ctx, path); return err })
+		}
+	}
+	for i := range p.changes {
+		g.Go(func() (err error) {
+			verdicts[i], err = p.judge(ctx, i+1, split(o.also))
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
 		return err
 	}
-	slices.Sort(open)
-	for _, n := range open {
-		by := "no test reaches it"
-		if reached := p.reaching(n); len(reached) > 0 {
-			by = "though reached by " + strings.Join(reached, ", ")
+	seed := o.seed
+	for some := range slices.Chunk(verdicts, o.count) {
+		sum := map[verdict]int{}
+		for _, v := range some {
+			sum[v]++
 		}
-		fmt.Printf("%d: SURVIVED, %s: %s\n", n, by, all[n-1])
+		fmt.Printf("seed %d: of %d changes %d were caught, %d are harmless, %d survived\n", seed, len(some), sum[caught], sum[harmless], sum[survived])
+		seed++
 	}
-	fmt.Printf("seed %d: of %d changes %d were caught, %d are harmless, %d survived; %v\n",
-		seed, drawn, drawn-excused-len(open), excused, len(open), time.Since(began).Round(time.Second))
+	fmt.Println("it took", time.Since(began).Round(time.Second))
 	return nil
 }
 
-// drawChanges draws changes that do not overlap.
-func drawChanges(root string, trees []string, r *rand.Rand, count int) (drawn []*change, err error) {
-	var all []*change
+// verdict is what became of a change.
+type verdict int
+
+const (
+	survived verdict = iota
+	caught
+	harmless
+)
+
+// judge tries a change on the tests of its package, then on those of others, and prints the result.
+func (p *program) judge(ctx context.Context, n int, also []string) (verdict, error) {
+	c := p.changes[n-1]
+	others := slices.DeleteFunc(also, func(path string) bool { return path == c.folder() })
+	var reached []string
+	for i, path := range slices.Concat([]string{c.folder()}, others) {
+		reasons, err := readHarmless(p.root) // each time, since the list may grow during a long run
+		if err != nil {
+			return survived, err
+		}
+		if reason, ok := reasons[c.key()]; ok {
+			fmt.Printf("%d: harmless, since %s: %s\n", n, reason, c)
+			return harmless, nil
+		}
+		if i == 1 {
+			fmt.Printf("%d: missed by the tests of its package: %s\n", n, c)
+		}
+		t, err := p.tests(ctx, path)
+		if err != nil {
+			return survived, err
+		}
+		if len(t.reached[n]) == 0 {
+			continue
+		}
+		by, err := p.try(ctx, t, n)
+		if err != nil {
+			return survived, err
+		}
+		if by != "" {
+			fmt.Printf("%d: caught by %s %s: %s\n", n, path, by, c)
+			return caught, nil
+		}
+		reached = append(reached, path)
+	}
+	fmt.Printf("%d: SURVIVED, reached by %s: %s\n", n, cmp.Or(strings.Join(reached, ", "), "no test"), c)
+	return survived, nil
+}
+
+// draw draws changes that do not overlap, one draw after the other.
+func draw(all []*change, o *options) (drawn []*change) {
+	for d := range o.draws {
+		for _, i := range rand.New(rand.NewPCG(o.seed+uint64(d), 0)).Perm(len(all)) {
+			if len(drawn) == (d+1)*o.count {
+				break
+			}
+			if all[i].planted != "" && !slices.ContainsFunc(drawn, all[i].overlaps) {
+				drawn = append(drawn, all[i])
+			}
+		}
+	}
+	return drawn
+}
+
+// changesBelow finds what can be changed in some files and folders.
+func changesBelow(root string, trees []string) (all []*change, err error) {
 	for _, tree := range trees {
 		err := filepath.WalkDir(filepath.Join(root, tree), func(path string, d fs.DirEntry, err error) error {
 			if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || slices.Contains(forTests, filepath.Base(filepath.Dir(path))) {
@@ -155,29 +209,15 @@ func drawChanges(root string, trees []string, r *rand.Rand, count int) (drawn []
 			return nil, err
 		}
 	}
-	for _, i := range r.Perm(len(all)) {
-		if len(drawn) == count {
-			break
-		}
-		if !slices.ContainsFunc(drawn, all[i].overlaps) {
-			drawn = append(drawn, all[i])
-		}
-	}
-	return drawn, nil
+	return all, nil
 }
 
 // forTests are packages that are part of tests.
-var forTests = []string{"planted", "hsmtest", "publishedrsa", "regiontest", "linktest", "nodetest", "attesttest", "querytest", "liar"}
-
-// key names a change in the list of harmless ones: lines move but keep their text.
-func (c *change) key() string { return c.File + ": " + c.What + ": " + c.Source }
+var forTests = []string{"planted", "hsmtest", "publishedrsa", "softhsm", "regiontest", "linktest", "nodetest", "attesttest", "querytest", "liar"}
 
 // readHarmless reads the changes without an observable effect, each with its reason after " -- ".
-func readHarmless(path string) (map[string]string, error) {
-	b, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
+func readHarmless(root string) (map[string]string, error) {
+	b, err := os.ReadFile(filepath.Join(root, "integration", "mutants", "harmless.txt"))
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,13 +18,22 @@ type change struct {
 	Line   int
 	What   string
 	Source string // the line as it is
+	Nth    int    // counts from 1 the changes of a file with the same What and Source; 0 if there is only one
 
 	from, to int    // offsets
 	planted  string // the replacement; %d is the change's number
 }
 
 func (c *change) String() string {
-	return fmt.Sprintf("%s:%d: %s\n\t%s", c.File, c.Line, c.What, c.Source)
+	return fmt.Sprintf("line %d of\n\t%s", c.Line, c.key())
+}
+
+// key names a change in the list of harmless ones: lines move but keep their text.
+func (c *change) key() string {
+	if c.Nth > 0 {
+		return fmt.Sprintf("%s: %s (%d): %s", c.File, c.What, c.Nth, c.Source)
+	}
+	return c.File + ": " + c.What + ": " + c.Source
 }
 
 // folder is the package's path, as go's commands take it.
@@ -34,6 +44,9 @@ var swapped = map[token.Token]token.Token{
 	token.EQL: token.NEQ, token.NEQ: token.EQL, token.LSS: token.LEQ, token.LEQ: token.LSS, token.GTR: token.GEQ, token.GEQ: token.GTR,
 	token.LAND: token.LOR, token.LOR: token.LAND,
 }
+
+// ties says how equal values must compare for an ordering operator to behave like its swapped one.
+var ties = map[token.Token]int{token.LSS: -1, token.LEQ: 1, token.GTR: 1, token.GEQ: -1}
 
 // No test is expected to miss these calls: they write the operator's log, or free memory.
 var (
@@ -97,7 +110,10 @@ func changesIn(root, file string) ([]*change, error) {
 			case *ast.GenDecl:
 				return n.Tok != token.CONST
 			case *ast.BinaryExpr:
-				if other, ok := swapped[n.Op]; ok {
+				other, ok := swapped[n.Op]
+				if tie := ties[n.Op]; tie != 0 {
+					add(n, n.Op.String()+" becomes "+other.String(), fmt.Sprintf("mutant.Compare(%%[1]d, %s, %s, %d) %s 0", escaped(n.X), escaped(n.Y), tie, n.Op))
+				} else if ok {
 					as := escaped(n.X) + " " + other.String() + " " + escaped(n.Y)
 					add(n, n.Op.String()+" becomes "+other.String(), "(mutant.Is(%[1]d) && ("+as+") || !mutant.Is(%[1]d) && ("+escaped(n)+"))")
 				}
@@ -105,7 +121,11 @@ func changesIn(root, file string) ([]*change, error) {
 				if n.Else == nil && !slices.ContainsFunc(n.Body.List, func(s ast.Stmt) bool { _, call := s.(*ast.ExprStmt); return !call || !contains(text(s), logs) }) {
 					return true // it only guards a line of the log
 				}
-				add(n.Cond, "is never so", "!mutant.Is(%[1]d) && ("+escaped(n.Cond)+")")
+				if hasEffects(n.Cond) {
+					add(n.Cond, "is never so", "!mutant.Is(%[1]d) && ("+escaped(n.Cond)+")")
+				} else { // only tests in which it is so reach the change
+					add(n.Cond, "is never so", "("+escaped(n.Cond)+") && !mutant.Is(%[1]d)")
+				}
 			case *ast.BlockStmt:
 				without(n.List)
 			case *ast.CaseClause:
@@ -116,7 +136,40 @@ func changesIn(root, file string) ([]*change, error) {
 			return true
 		})
 	}
+	number(all)
 	return all, nil
+}
+
+// hasEffects reports whether evaluating an expression may change anything.
+func hasEffects(e ast.Expr) bool {
+	for n := range ast.Preorder(e) {
+		switch n := n.(type) {
+		case *ast.CallExpr:
+			if !slices.Contains([]string{"len", "cap", "errors.Is"}, types.ExprString(n.Fun)) {
+				return true
+			}
+		case *ast.UnaryExpr:
+			if n.Op == token.ARROW {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// number tells apart the changes of a file that read alike, so that a reason why one is harmless excuses no other.
+func number(all []*change) {
+	alike := map[string][]*change{}
+	for _, c := range all {
+		alike[c.key()] = append(alike[c.key()], c)
+	}
+	for _, list := range alike {
+		for i, c := range list {
+			if len(list) > 1 {
+				c.Nth = i + 1
+			}
+		}
+	}
 }
 
 // overlaps reports whether two changes overlap and so cannot be planted together.
@@ -132,7 +185,7 @@ func planted(root, file string, all []*change) (string, error) {
 	in := map[*change]int{}
 	var here []*change
 	for i, c := range all {
-		if c.File == file && c.planted != "" {
+		if c.File == file {
 			in[c] = i + 1
 			here = append(here, c)
 		}

@@ -19,8 +19,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/integration/mutants/mutant"
 	"github.com/trentkms/trent/integration/trenttest"
@@ -32,8 +30,21 @@ type program struct {
 	changes   []*change
 	overlay   string // tells the compiler where the changed files are
 
+	places    chan struct{} // for runs of tests
+	compiling sync.Mutex    // two compilers would do the same work, each for itself
+
 	mu       sync.Mutex
-	packages map[string]*testPackage // by path
+	packages map[string]func() (*testPackage, error) // by path
+}
+
+func newProgram(root, dir string, side int) *program {
+	return &program{root: root, dir: dir, places: make(chan struct{}, side), packages: map[string]func() (*testPackage, error){}}
+}
+
+// enter waits until tests may run.
+func (p *program) enter() (leave func()) {
+	p.places <- struct{}{}
+	return func() { <-p.places }
 }
 
 // testPackage is a package's tests, compiled with all changes.
@@ -43,28 +54,22 @@ type testPackage struct {
 	reached           map[int][]string         // the tests that reach a change, by its number
 }
 
-// build plants the changes. Those that do not compile are dropped.
-func (p *program) build(ctx context.Context) error {
-	folders := map[string]bool{}
-	for _, c := range p.changes {
-		folders[c.folder()] = true
+// build plants the changes, and builds the program for the tests that run it. It returns false if some do not compile: these are dropped.
+func (p *program) build(ctx context.Context) (bool, error) {
+	if err := p.plant(); err != nil {
+		return false, err
 	}
-	for try := 0; ; try++ {
-		if err := p.plant(); err != nil {
-			return err
-		}
-		out, err := p.compile(ctx, append([]string{"build"}, slices.Sorted(maps.Keys(folders))...)...)
-		if err == nil {
-			return nil
-		}
-		if !p.drop(out) || try == 5 {
-			return fmt.Errorf("build the changed program: %w\n%s", err, out)
-		}
+	out, err := p.compile(ctx, "build", "-tags", publishedrsa.Tag, "-ldflags=-s -w", "-o", p.trent(), "./cmd/trent")
+	if err != nil && !p.drop(out) {
+		return false, fmt.Errorf("build the changed program: %w\n%s", err, out)
 	}
+	return err == nil, nil
 }
 
 // compile runs a command of go on the changed program, and returns what it prints.
 func (p *program) compile(ctx context.Context, args ...string) (string, error) {
+	p.compiling.Lock()
+	defer p.compiling.Unlock()
 	cmd := exec.CommandContext(ctx, "go", slices.Insert(args, 1, "-overlay", p.overlay)...)
 	cmd.Dir = p.root
 	out, err := cmd.CombinedOutput()
@@ -90,7 +95,7 @@ func (p *program) drop(output string) (dropped bool) {
 func (p *program) plant() error {
 	replace := map[string]string{}
 	for _, c := range p.changes {
-		if c.planted == "" || replace[filepath.Join(p.root, c.File)] != "" {
+		if replace[filepath.Join(p.root, c.File)] != "" {
 			continue
 		}
 		text, err := planted(p.root, c.File, p.changes)
@@ -111,28 +116,27 @@ func (p *program) plant() error {
 	return os.WriteFile(p.overlay, b, 0o600)
 }
 
-// tests compiles the tests of a package and runs them once, to learn which changes they reach. They are nil if there are none.
+// tests returns the tests of a package, which are prepared once.
 func (p *program) tests(ctx context.Context, path string) (*testPackage, error) {
 	p.mu.Lock()
-	t, known := p.packages[path]
-	if !known {
-		t = &testPackage{path: path, dir: filepath.Join(p.root, path), binary: filepath.Join(p.dir, fmt.Sprint(len(p.packages), ".test"))}
-		p.packages[path] = t
+	prepared := p.packages[path]
+	if prepared == nil {
+		binary := filepath.Join(p.dir, fmt.Sprint(len(p.packages), ".test"))
+		prepared = sync.OnceValues(func() (*testPackage, error) { return p.prepare(ctx, path, binary) })
+		p.packages[path] = prepared
 	}
 	p.mu.Unlock()
-	if known {
-		return t, nil
-	}
+	return prepared()
+}
+
+// prepare compiles the tests of a package and runs them, to learn which changes they reach.
+func (p *program) prepare(ctx context.Context, path, binary string) (*testPackage, error) {
+	t := &testPackage{path: path, dir: filepath.Join(p.root, path), binary: binary}
 	if out, err := p.compile(ctx, "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", t.binary, path); err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, out)
 	}
 	if _, err := os.Stat(t.binary); err != nil {
 		return t, nil // it has no tests
-	}
-	if strings.HasPrefix(path, "./integration") {
-		if out, err := p.compile(ctx, "build", "-tags", publishedrsa.Tag, "-ldflags=-s -w", "-o", p.trent(), "./cmd/trent"); err != nil {
-			return nil, fmt.Errorf("%w\n%s", err, out)
-		}
 	}
 	return t, p.reach(ctx, t)
 }
@@ -144,6 +148,8 @@ func (p *program) trent() string { return filepath.Join(p.dir, "trent") }
 func (p *program) command(ctx context.Context, t *testPackage, variable string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, t.binary, args...)
 	cmd.Dir, cmd.Env = t.dir, append(os.Environ(), trenttest.EnvBinary+"="+p.trent(), variable)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a test that hangs takes its nodes with it
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = 5 * time.Second // processes that it has started may hold its output
 	return cmd
 }
@@ -151,6 +157,7 @@ func (p *program) command(ctx context.Context, t *testPackage, variable string, 
 // reach runs all tests of a package once, without an active change, and notes which changes they reach, also in the processes that they
 // start: all write into one pipe, so that what is reached stands after the name of the test.
 func (p *program) reach(ctx context.Context, t *testPackage) error {
+	defer p.enter()()
 	path := t.binary + ".pipe"
 	if err := syscall.Mkfifo(path, 0o600); err != nil {
 		return err
@@ -161,7 +168,7 @@ func (p *program) reach(ctx context.Context, t *testPackage) error {
 	}
 	defer func() { _ = pipe.Close() }()
 	const end = "=== END"
-	cmd := p.command(ctx, t, mutant.EnvReached+"="+path, "-test.v", "-test.parallel=1", "-test.timeout=20m")
+	cmd := p.command(ctx, t, mutant.EnvReached+"="+path, "-test.v", "-test.parallel=1", "-test.timeout=40m")
 	cmd.Stdout = pipe
 	if err := cmd.Start(); err != nil {
 		return err
@@ -173,7 +180,7 @@ func (p *program) reach(ctx context.Context, t *testPackage) error {
 		ended <- err
 	}()
 
-	began, failed, running := time.Now(), 0, ""
+	began, failed, running := time.Now(), []string(nil), ""
 	always := map[int]bool{} // reached while the packages initialize
 	t.took, t.reached = map[string]time.Duration{}, map[int][]string{}
 	for r := bufio.NewReader(pipe); ; {
@@ -189,7 +196,7 @@ func (p *program) reach(ctx context.Context, t *testPackage) error {
 			if m[1] == "PASS" {
 				t.took[m[2]], _ = time.ParseDuration(m[3])
 			} else {
-				failed++
+				failed = append(failed, m[2])
 			}
 		}
 		if number, ok := strings.CutPrefix(line, mutant.Reached); ok {
@@ -209,7 +216,7 @@ func (p *program) reach(ctx context.Context, t *testPackage) error {
 	for n, tests := range t.reached { // a test that fails or is skipped without a change proves nothing
 		t.reached[n] = slices.DeleteFunc(tests, func(test string) bool { _, ok := t.took[test]; return !ok })
 	}
-	fmt.Printf("%s: its tests took %v; %d fail without a change and are left out\n", t.path, time.Since(began).Round(time.Second), failed)
+	fmt.Printf("%s: its tests took %v; left out, since they fail without a change: %v\n", t.path, time.Since(began).Round(time.Second), failed)
 	return nil
 }
 
@@ -218,23 +225,6 @@ var (
 	result = regexp.MustCompile(`^--- (PASS|FAIL): (\w+) \((.+)\)$`)
 )
 
-// tryAll activates one change after the other in those tests of a package that reach it. It returns the changes that no test notices.
-func (p *program) tryAll(ctx context.Context, side int, t *testPackage, open []int) (still []int, err error) {
-	var mu sync.Mutex
-	err = sideBySide(side, open, func(n int) error {
-		by, err := p.try(ctx, t, n)
-		if by != "" {
-			fmt.Printf("%d: caught by %s %s: %s\n", n, t.path, by, p.changes[n-1])
-			return err
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		still = append(still, n)
-		return err
-	})
-	return still, err
-}
-
 func (t *testPackage) time(tests []string) (sum time.Duration) {
 	for _, test := range tests {
 		sum += t.took[test]
@@ -242,18 +232,24 @@ func (t *testPackage) time(tests []string) (sum time.Duration) {
 	return sum
 }
 
-// quick is how long the tests take together that run before the others.
-const quick = 3 * time.Second
+// stages divides tests, which are sorted by their times, into runs of growing length: most changes are caught in the first.
+func (t *testPackage) stages(tests []string) (all [][]string) {
+	for limit := 500 * time.Millisecond; len(tests) > 0; limit *= 4 {
+		n := 1
+		for n < len(tests) && t.time(tests[:n+1]) <= limit {
+			n++
+		}
+		all, tests = append(all, tests[:n]), tests[n:]
+	}
+	return all
+}
 
 // try activates a change in the tests of a package that reach it, the quickest first. It returns the first that fails.
 func (p *program) try(ctx context.Context, t *testPackage, n int) (by string, err error) {
+	defer p.enter()()
 	tests := slices.Clone(t.reached[n])
 	slices.SortFunc(tests, func(a, b string) int { return cmp.Compare(t.took[a], t.took[b]) })
-	first := len(tests)
-	for first > 1 && t.time(tests[:first]) > quick {
-		first--
-	}
-	for _, some := range [][]string{tests[:first], tests[first:]} {
+	for _, some := range t.stages(tests) {
 		for len(some) > 0 {
 			failed, out, err := p.fails(ctx, t, mutant.EnvActive+"="+strconv.Itoa(n), some)
 			if err != nil {
@@ -266,14 +262,22 @@ func (p *program) try(ctx context.Context, t *testPackage, n int) (by string, er
 			if m := regexp.MustCompile(`--- FAIL: (\w+)`).FindStringSubmatch(out); m != nil {
 				blamed, by = m[1:], m[1]
 			}
-			// A test that fails alone, or now and then, without a change proves nothing.
-			if failed, _, err := p.fails(ctx, t, mutant.EnvActive+"=0", blamed); !failed || err != nil {
+			if sure, err := p.confirm(ctx, t, n, blamed); sure || err != nil {
 				return by, err
 			}
 			some = slices.DeleteFunc(slices.Clone(some), func(test string) bool { return slices.Contains(blamed, test) })
 		}
 	}
 	return "", nil
+}
+
+// confirm reports whether tests pass without a change, and fail with it once more. A test that fails alone, or now and then, proves nothing.
+func (p *program) confirm(ctx context.Context, t *testPackage, n int, tests []string) (bool, error) {
+	if failed, _, err := p.fails(ctx, t, mutant.EnvActive+"=0", tests); failed || err != nil {
+		return false, err
+	}
+	failed, _, err := p.fails(ctx, t, mutant.EnvActive+"="+strconv.Itoa(n), tests)
+	return failed, err
 }
 
 // fails runs tests of a package and reports whether one fails, or all take much longer than without a change.
@@ -286,25 +290,4 @@ func (p *program) fails(ctx context.Context, t *testPackage, variable string, te
 		return true, string(out), nil
 	}
 	return false, string(out), err
-}
-
-// reaching returns the packages whose tests reach a change.
-func (p *program) reaching(n int) (paths []string) {
-	for path, t := range p.packages {
-		if len(t.reached[n]) > 0 {
-			paths = append(paths, path)
-		}
-	}
-	slices.Sort(paths)
-	return paths
-}
-
-// sideBySide calls a function for each value, some at a time.
-func sideBySide[T any](some int, all []T, f func(T) error) error {
-	var g errgroup.Group
-	g.SetLimit(some)
-	for _, v := range all {
-		g.Go(func() error { return f(v) })
-	}
-	return g.Wait()
 }

@@ -2,6 +2,7 @@
 package mutant
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strconv"
@@ -46,6 +47,14 @@ func Is(n int) bool {
 		report(n)
 	}
 	return n == active
+}
+
+// Compare is cmp.Compare, but returns tie for equal values if the change is in force. Other values do not reach the change.
+func Compare[T cmp.Ordered](n int, x, y T, tie int) int {
+	if x == y && Is(n) {
+		return tie
+	}
+	return cmp.Compare(x, y)
 }
 
 func report(n int) {
