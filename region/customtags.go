@@ -105,11 +105,11 @@ func asPKCS8(der []byte) []byte {
 
 // hideMaterial returns tags as an audit record shows them.
 func hideMaterial(tags []Tag) []Tag {
-	i := slices.IndexFunc(tags, func(t Tag) bool { return t.TagKey == customMaterialTag })
-	if i < 0 {
-		return tags
-	}
 	tags = slices.Clone(tags)
-	tags[i].TagValue = hidden
+	for i := range tags { // a request with two of them is refused, and recorded all the same
+		if tags[i].TagKey == customMaterialTag {
+			tags[i].TagValue = hidden
+		}
+	}
 	return tags
 }

@@ -54,8 +54,8 @@ func TestGivenMaterial(t *testing.T) {
 	k := sure(tagged("ECC_NIST_P256", customMaterialTag, base64.StdEncoding.EncodeToString(sec1)))
 	l.same([]byte(current(k).Public), sure(x509.MarshalPKIXPublicKey(ec.Public())), len(k.Tags), 0, len(asPKCS8(append(sec1, 0))), len(sec1)+1,
 		bytes.Equal(asPKCS8(x509.MarshalPKCS1PrivateKey(rsa)), sure(x509.MarshalPKCS8PrivateKey(rsa))), true)
-	tags := []Tag{{customMaterialTag, "a"}}
-	l.same(hideMaterial(tags)[0].TagValue, hidden)
+	tags := []Tag{{customMaterialTag, "a"}, {"other", "b"}, {customMaterialTag, "c"}}
+	l.same(hideMaterial(tags), []Tag{{customMaterialTag, hidden}, {"other", "b"}, {customMaterialTag, hidden}})
 	l.same(tags[0].TagValue, "a")
 }
 
