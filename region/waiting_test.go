@@ -24,7 +24,8 @@ func TestTokensWaitTheirTurn(t *testing.T) {
 			synctest.Wait()
 		}
 		l.is(open(ended(), 3, nil), context.Canceled)
-		l.same((<-results == errStep) != (<-results == errStep), true, open(ctx, 0, nil), nil)
+		first, second := <-results, <-results
+		l.same((first == errStep) != (second == errStep), true, open(ctx, 0, nil), nil)
 		l.is(open(ctx, 1, nil), errUnmarked)
 		time.Sleep(derivePause - time.Millisecond)
 		l.same(open(ctx, 1, nil), nil, open(ctx, 2, envelope.ErrInvalid), envelope.ErrInvalid, open(ctx, 2, nil), envelope.ErrInvalid)

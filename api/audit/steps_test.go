@@ -243,7 +243,7 @@ func TestRoomIsUsedToTheLastByte(t *testing.T) {
 		l.cfg.KeepFree--
 		time.Sleep(retryReserve - 1)
 		ends(t, "before the next attempt", l.Append(t.Context(), numbered(2)), ErrNoSpace)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		s.append(numbered(2))
 		equal(t, "with space", l.Status().Reasons, nil)
 	})
