@@ -15,6 +15,7 @@ type upkeep struct {
 	wake    chan struct{}
 	checked map[uint64]bool // segments whose index was read as a whole since began
 	began   time.Time
+	ending  []*headItem // of finished segments, from before they are queued until they are done; under Log.w
 }
 
 func (u *upkeep) signal() {
@@ -50,6 +51,7 @@ func (l *Log) upkeepTask(ctx context.Context) {
 
 // keepUp goes through the closed segments, newest first, because those are asked for most.
 func (l *Log) keepUp(ctx context.Context) error {
+	unsealed := l.firstUnsealed() // before the listing, which then has the heads of all earlier segments
 	names, err := l.fs.names()
 	if err != nil {
 		return err
@@ -59,7 +61,7 @@ func (l *Log) keepUp(ctx context.Context) error {
 		u.checked, u.began = make(map[uint64]bool), time.Now()
 	}
 	closed := l.closedSlots(list(names).slots)
-	gone, err := l.retire(ctx, closed)
+	gone, err := l.retire(ctx, slices.DeleteFunc(slices.Clone(closed), func(s slot) bool { return s.number >= unsealed }))
 	if err != nil {
 		return err
 	}
@@ -82,6 +84,29 @@ func (l *Log) keepUp(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// firstUnsealed returns the first segment that is open or waits for its head. Heads can be done in any order, but retention must not leave a
+// gap, which would look like tampering.
+func (l *Log) firstUnsealed() uint64 {
+	l.w.Lock()
+	defer l.w.Unlock()
+	first := l.number
+	if l.seg == nil {
+		first++
+	}
+	l.upkeep.ending = slices.DeleteFunc(l.upkeep.ending, func(item *headItem) bool {
+		select {
+		case <-item.done:
+			return true
+		default:
+			return false
+		}
+	})
+	for _, item := range append(l.heads.all(), l.upkeep.ending...) {
+		first = min(first, item.segment)
+	}
+	return first
 }
 
 // closedSlots returns the slots whose segments are there, closed, and have nothing left to do with their heads.

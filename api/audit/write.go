@@ -188,6 +188,7 @@ func (l *Log) finish(newest bool) *headItem {
 	if at.records > 0 {
 		item.head = at.head(l.cfg.NodeID, l.cfg.LogID, seg.number, seg.name, false)
 	}
+	l.upkeep.ending = append(l.upkeep.ending, item)
 	l.settling.Go(func() { l.settle(seg, at.off, item) })
 	return item
 }
