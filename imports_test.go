@@ -19,6 +19,7 @@ var order = []struct {
 	may  []string
 	why  string
 }{
+	{"internal/testutil", nil, "every test may use it, so it knows no package"},
 	{"region/shape", nil, "values and constraints are a leaf: every layer uses them"},
 	{"region/fault", nil, "the error table is a leaf"},
 	{"region/iamfault", nil, "the error table is a leaf"},

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/attest"
 	"github.com/trentkms/trent/region/attest/attesttest"
 )
@@ -67,24 +68,24 @@ func TestAttestedCalls(t *testing.T) {
 	c, ctx, id := l.as(owner), t.Context(), l.key()
 	to := a.recipient(t, 0xab)
 
-	data := must(c.GenerateDataKey(ctx, &kms.GenerateDataKeyInput{KeyId: id, KeySpec: types.DataKeySpecAes256, Recipient: to}))(t)
+	data := testutil.Must(c.GenerateDataKey(ctx, &kms.GenerateDataKeyInput{KeyId: id, KeySpec: types.DataKeySpecAes256, Recipient: to}))(t)
 	secret := a.open(t, data.CiphertextForRecipient)
 	if len(data.Plaintext) != 0 || len(secret) != 32 {
 		t.Errorf("GenerateDataKey: %d bytes in the clear, %d for the enclave", len(data.Plaintext), len(secret))
 	}
-	plain := must(c.Decrypt(ctx, &kms.DecryptInput{CiphertextBlob: data.CiphertextBlob, Recipient: to}))(t)
+	plain := testutil.Must(c.Decrypt(ctx, &kms.DecryptInput{CiphertextBlob: data.CiphertextBlob, Recipient: to}))(t)
 	if len(plain.Plaintext) != 0 || !bytes.Equal(a.open(t, plain.CiphertextForRecipient), secret) || plain.KeyId == nil {
 		t.Error("Decrypt gives the enclave something else, or the caller anything")
 	}
-	if got := must(c.Decrypt(ctx, &kms.DecryptInput{CiphertextBlob: data.CiphertextBlob}))(t); !bytes.Equal(got.Plaintext, secret) || got.CiphertextForRecipient != nil {
+	if got := testutil.Must(c.Decrypt(ctx, &kms.DecryptInput{CiphertextBlob: data.CiphertextBlob}))(t); !bytes.Equal(got.Plaintext, secret) || got.CiphertextForRecipient != nil {
 		t.Error("a call that is not attested has another answer")
 	}
-	pair := must(c.GenerateDataKeyPair(ctx, &kms.GenerateDataKeyPairInput{KeyId: id, KeyPairSpec: types.DataKeyPairSpecEccNistP256, Recipient: to}))(t)
-	private := must(c.Decrypt(ctx, &kms.DecryptInput{CiphertextBlob: pair.PrivateKeyCiphertextBlob}))(t).Plaintext
+	pair := testutil.Must(c.GenerateDataKeyPair(ctx, &kms.GenerateDataKeyPairInput{KeyId: id, KeyPairSpec: types.DataKeyPairSpecEccNistP256, Recipient: to}))(t)
+	private := testutil.Must(c.Decrypt(ctx, &kms.DecryptInput{CiphertextBlob: pair.PrivateKeyCiphertextBlob}))(t).Plaintext
 	if len(pair.PrivateKeyPlaintext) != 0 || !bytes.Equal(a.open(t, pair.CiphertextForRecipient), private) || len(pair.PublicKey) == 0 {
 		t.Error("GenerateDataKeyPair")
 	}
-	random := must(c.GenerateRandom(ctx, &kms.GenerateRandomInput{NumberOfBytes: aws.Int32(24), Recipient: to}))(t)
+	random := testutil.Must(c.GenerateRandom(ctx, &kms.GenerateRandomInput{NumberOfBytes: aws.Int32(24), Recipient: to}))(t)
 	if len(random.Plaintext) != 0 || len(a.open(t, random.CiphertextForRecipient)) != 24 {
 		t.Error("GenerateRandom")
 	}
@@ -92,7 +93,7 @@ func TestAttestedCalls(t *testing.T) {
 		in.KeySpec, in.KeyUsage = types.KeySpecEccNistP256, types.KeyUsageTypeKeyAgreement
 	})
 	derive := func(to *types.RecipientInfo) *kms.DeriveSharedSecretOutput {
-		return must(c.DeriveSharedSecret(ctx, &kms.DeriveSharedSecretInput{
+		return testutil.Must(c.DeriveSharedSecret(ctx, &kms.DeriveSharedSecretInput{
 			KeyId: agree, KeyAgreementAlgorithm: types.KeyAgreementAlgorithmSpecEcdh, PublicKey: pair.PublicKey, Recipient: to,
 		}))(t)
 	}
@@ -116,12 +117,12 @@ func TestAttestedCalls(t *testing.T) {
 func TestAttestationConditions(t *testing.T) {
 	l, a := newGrantLab(t), enclaves()
 	c, ctx, id := l.as(owner), t.Context(), l.key()
-	blob := must(c.Encrypt(ctx, &kms.EncryptInput{KeyId: id, Plaintext: []byte("x")}))(t).CiphertextBlob
+	blob := testutil.Must(c.Encrypt(ctx, &kms.EncryptInput{KeyId: id, Plaintext: []byte("x")}))(t).CiphertextBlob
 	image := strings.ToUpper(hex.EncodeToString(bytes.Repeat([]byte{0xab}, 48)))
 	policy := keyPolicy(`{"Effect":"Allow","Principal":{"AWS":"`+rootOf(owner)+`"},"NotAction":"kms:Decrypt","Resource":"*"}`,
 		`{"Effect":"Allow","Principal":{"AWS":"`+rootOf(owner)+`"},"Action":"kms:Decrypt","Resource":"*","Condition":{"StringEqualsIgnoreCase":{
 			"kms:RecipientAttestation:ImageSha384":"`+image+`","kms:RecipientAttestation:PCR3":"0x`+strings.Repeat("03", 48)+`"}}}`)
-	must(c.PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: id, Policy: &policy}))(t)
+	testutil.Must(c.PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: id, Policy: &policy}))(t)
 	decrypt := func(to *types.RecipientInfo) error {
 		_, err := c.Decrypt(context.Background(), &kms.DecryptInput{CiphertextBlob: blob, KeyId: id, Recipient: to})
 		return err

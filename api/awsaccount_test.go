@@ -9,6 +9,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // documentsIn reads the documents of a folder by their names.
@@ -20,7 +22,7 @@ func documentsIn(t *testing.T, folder string) map[string]string {
 	}
 	all := make(map[string]string)
 	for _, file := range files {
-		all[strings.TrimSuffix(filepath.Base(file), ".json")] = string(must(os.ReadFile(file))(t))
+		all[strings.TrimSuffix(filepath.Base(file), ".json")] = string(testutil.Must(os.ReadFile(file))(t))
 	}
 	return all
 }
@@ -30,9 +32,9 @@ func TestAccountFromAWS(t *testing.T) {
 	l := newGrantLab(t)
 	ctx, c := t.Context(), l.root(owner)
 	for _, service := range []string{"autoscaling", "eks-nodegroup", "eks", "guardduty", "malware-protection.guardduty"} {
-		must(c.iam.CreateServiceLinkedRole(ctx, &iam.CreateServiceLinkedRoleInput{AWSServiceName: aws.String(service + ".amazonaws.com")}))(t)
+		testutil.Must(c.iam.CreateServiceLinkedRole(ctx, &iam.CreateServiceLinkedRoleInput{AWSServiceName: aws.String(service + ".amazonaws.com")}))(t)
 	}
-	must(c.iam.CreateOpenIDConnectProvider(ctx, &iam.CreateOpenIDConnectProviderInput{
+	testutil.Must(c.iam.CreateOpenIDConnectProvider(ctx, &iam.CreateOpenIDConnectProviderInput{
 		Url: aws.String("https://oidc.eks.us-east-1.amazonaws.com/id/EXAMPLED539D4633E53DE1B71EXAMPLE"), ClientIDList: []string{"sts.amazonaws.com"},
 	}))(t)
 	for name, document := range documentsIn(t, "roles") {
@@ -60,7 +62,7 @@ func TestAccountFromAWS(t *testing.T) {
 			t.Errorf("policy %s: %v", name, err)
 			continue
 		}
-		must(c.iam.AttachRolePolicy(ctx, &iam.AttachRolePolicyInput{RoleName: &name, PolicyArn: made.Policy.Arn}))(t)
+		testutil.Must(c.iam.AttachRolePolicy(ctx, &iam.AttachRolePolicyInput{RoleName: &name, PolicyArn: made.Policy.Arn}))(t)
 	}
 	for name, document := range documentsIn(t, "keys") {
 		made, err := c.kms.CreateKey(ctx, &kms.CreateKeyInput{Policy: &document, Description: &name})
@@ -68,7 +70,7 @@ func TestAccountFromAWS(t *testing.T) {
 			t.Errorf("key %s: %v", name, err)
 			continue
 		}
-		if got := must(c.kms.GetKeyPolicy(ctx, &kms.GetKeyPolicyInput{KeyId: made.KeyMetadata.KeyId}))(t); *got.Policy != document {
+		if got := testutil.Must(c.kms.GetKeyPolicy(ctx, &kms.GetKeyPolicyInput{KeyId: made.KeyMetadata.KeyId}))(t); *got.Policy != document {
 			t.Errorf("the policy of key %s has changed: %s", name, *got.Policy)
 		}
 	}

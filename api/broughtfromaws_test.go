@@ -16,6 +16,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	ststypes "github.com/aws/aws-sdk-go-v2/service/sts/types"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestBroughtFromAWS: policies, scripts and tools that were made for AWS work as they are.
@@ -59,16 +61,16 @@ func servicePrincipals(t *testing.T, l *grantLab) {
 
 // presignedIdentity: a presigned GetCallerIdentity proves the signer's identity to a third party that sends it, as with aws eks get-token.
 func presignedIdentity(t *testing.T, l *grantLab) {
-	signed := must(sts.NewPresignClient(l.root(owner).sts).PresignGetCallerIdentity(t.Context(), &sts.GetCallerIdentityInput{}))(t)
+	signed := testutil.Must(sts.NewPresignClient(l.root(owner).sts).PresignGetCallerIdentity(t.Context(), &sts.GetCallerIdentityInput{}))(t)
 	get := func(accept string, change func(*http.Request)) (int, string) {
-		r := must(http.NewRequestWithContext(t.Context(), signed.Method, signed.URL, nil))(t)
+		r := testutil.Must(http.NewRequestWithContext(t.Context(), signed.Method, signed.URL, nil))(t)
 		r.Header.Set("Accept", accept)
 		if change != nil {
 			change(r)
 		}
-		a := must(http.DefaultClient.Do(r))(t)
+		a := testutil.Must(http.DefaultClient.Do(r))(t)
 		defer func() { _ = a.Body.Close() }()
-		return a.StatusCode, string(must(io.ReadAll(a.Body))(t))
+		return a.StatusCode, string(testutil.Must(io.ReadAll(a.Body))(t))
 	}
 	if signed.Method != http.MethodGet {
 		t.Errorf("the SDK presigns a %s", signed.Method)
@@ -101,7 +103,7 @@ func presignedIdentity(t *testing.T, l *grantLab) {
 	if status, body := l.sendSigned(http.MethodGet, "/?Action=GetCallerIdentity&Version=2011-06-15"); status != http.StatusOK {
 		t.Errorf("GET: %d %s", status, body)
 	}
-	if a := must(http.Get(l.url + "/"))(t); a.StatusCode != http.StatusNotFound {
+	if a := testutil.Must(http.Get(l.url + "/"))(t); a.StatusCode != http.StatusNotFound {
 		t.Errorf("GET / without a call: %d", a.StatusCode)
 	}
 }
@@ -112,7 +114,7 @@ func predefinedAliases(t *testing.T, l *grantLab) {
 	var names []string
 	pages := kms.NewListAliasesPaginator(who, &kms.ListAliasesInput{Limit: aws.Int32(7)})
 	for pages.HasMorePages() {
-		for _, a := range must(pages.NextPage(t.Context()))(t).Aliases {
+		for _, a := range testutil.Must(pages.NextPage(t.Context()))(t).Aliases {
 			names = append(names, *a.AliasName)
 			if a.TargetKeyId != nil || a.CreationDate != nil || a.LastUpdatedDate != nil || *a.AliasArn != "arn:aws:kms:us-east-1:"+partner+":"+*a.AliasName {
 				t.Errorf("%+v", a)
@@ -127,14 +129,14 @@ func predefinedAliases(t *testing.T, l *grantLab) {
 	nobody := l.newUser(partner, "nobody", "")
 	_, err = nobody.kms.DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: aws.String("alias/aws/s3")})
 	wantFailure(t, "without permission", err, "AccessDeniedException: …")
-	if n := len(must(who.ListKeys(t.Context(), &kms.ListKeysInput{}))(t).Keys); n != 0 {
+	if n := len(testutil.Must(who.ListKeys(t.Context(), &kms.ListKeysInput{}))(t).Keys); n != 0 {
 		t.Errorf("%d keys after a refusal", n)
 	}
-	md := must(who.DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: aws.String("alias/aws/s3")}))(t).KeyMetadata
+	md := testutil.Must(who.DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: aws.String("alias/aws/s3")}))(t).KeyMetadata
 	if md.KeyManager != types.KeyManagerTypeAws || md.KeyState != types.KeyStateEnabled {
 		t.Errorf("%+v", md)
 	}
-	for _, a := range must(who.ListAliases(t.Context(), &kms.ListAliasesInput{Limit: aws.Int32(100)}))(t).Aliases {
+	for _, a := range testutil.Must(who.ListAliases(t.Context(), &kms.ListAliasesInput{Limit: aws.Int32(100)}))(t).Aliases {
 		if (*a.AliasName == "alias/aws/s3") != (a.TargetKeyId != nil) {
 			t.Errorf("after DescribeKey: %+v", a)
 		}
@@ -156,12 +158,12 @@ func managedPolicies(t *testing.T, l *grantLab) {
 	}
 	for _, name := range []string{"ReadOnlyAccess", "AmazonS3ReadOnlyAccess", "job-function/ViewOnlyAccess", "service-role/AWSLambdaBasicExecutionRole"} {
 		arn := aws.String("arn:aws:iam::aws:policy/" + name)
-		must(admin.iam.AttachUserPolicy(t.Context(), &iam.AttachUserPolicyInput{UserName: aws.String("reader"), PolicyArn: arn}))(t)
-		if p := must(admin.iam.GetPolicy(t.Context(), &iam.GetPolicyInput{PolicyArn: arn}))(t).Policy; *p.AttachmentCount != 1 || !p.IsAttachable {
+		testutil.Must(admin.iam.AttachUserPolicy(t.Context(), &iam.AttachUserPolicyInput{UserName: aws.String("reader"), PolicyArn: arn}))(t)
+		if p := testutil.Must(admin.iam.GetPolicy(t.Context(), &iam.GetPolicyInput{PolicyArn: arn}))(t).Policy; *p.AttachmentCount != 1 || !p.IsAttachable {
 			t.Errorf("%+v", p)
 		}
-		v := must(admin.iam.GetPolicyVersion(t.Context(), &iam.GetPolicyVersionInput{PolicyArn: arn, VersionId: aws.String("v1")}))(t).PolicyVersion
-		if document := must(url.PathUnescape(*v.Document))(t); !json.Valid([]byte(document)) || !strings.Contains(document, `"Statement"`) {
+		v := testutil.Must(admin.iam.GetPolicyVersion(t.Context(), &iam.GetPolicyVersionInput{PolicyArn: arn, VersionId: aws.String("v1")}))(t).PolicyVersion
+		if document := testutil.Must(url.PathUnescape(*v.Document))(t); !json.Valid([]byte(document)) || !strings.Contains(document, `"Statement"`) {
 			t.Errorf("%s: %s", name, document)
 		}
 	}
@@ -174,12 +176,12 @@ func managedPolicies(t *testing.T, l *grantLab) {
 	n := 0
 	pages := iam.NewListPoliciesPaginator(admin.iam, &iam.ListPoliciesInput{Scope: "AWS", MaxItems: aws.Int32(1000)})
 	for pages.HasMorePages() {
-		n += len(must(pages.NextPage(t.Context()))(t).Policies)
+		n += len(testutil.Must(pages.NextPage(t.Context()))(t).Policies)
 	}
 	if n < 1500 {
 		t.Errorf("%d managed policies", n)
 	}
-	used := must(admin.iam.ListPolicies(t.Context(), &iam.ListPoliciesInput{Scope: "AWS", OnlyAttached: true}))(t).Policies
+	used := testutil.Must(admin.iam.ListPolicies(t.Context(), &iam.ListPoliciesInput{Scope: "AWS", OnlyAttached: true}))(t).Policies
 	if len(used) != 4 {
 		t.Errorf("%d policies are attached", len(used))
 	}
@@ -189,19 +191,19 @@ func managedPolicies(t *testing.T, l *grantLab) {
 func deletingUser(t *testing.T, l *grantLab) {
 	c, ctx, name := l.root(owner).iam, t.Context(), aws.String("leaver")
 	leaver := l.newUser(owner, *name, "")
-	if out := must(c.ListSSHPublicKeys(ctx, &iam.ListSSHPublicKeysInput{UserName: name}))(t); len(out.SSHPublicKeys) != 0 || out.IsTruncated {
+	if out := testutil.Must(c.ListSSHPublicKeys(ctx, &iam.ListSSHPublicKeysInput{UserName: name}))(t); len(out.SSHPublicKeys) != 0 || out.IsTruncated {
 		t.Errorf("%+v", out)
 	}
-	if out := must(c.ListVirtualMFADevices(ctx, &iam.ListVirtualMFADevicesInput{AssignmentStatus: "Assigned"}))(t); len(out.VirtualMFADevices) != 0 {
+	if out := testutil.Must(c.ListVirtualMFADevices(ctx, &iam.ListVirtualMFADevicesInput{AssignmentStatus: "Assigned"}))(t); len(out.VirtualMFADevices) != 0 {
 		t.Errorf("%+v", out)
 	}
-	if out := must(c.ListMFADevices(ctx, &iam.ListMFADevicesInput{UserName: name}))(t); len(out.MFADevices) != 0 {
+	if out := testutil.Must(c.ListMFADevices(ctx, &iam.ListMFADevicesInput{UserName: name}))(t); len(out.MFADevices) != 0 {
 		t.Errorf("%+v", out)
 	}
-	if out := must(c.ListSigningCertificates(ctx, &iam.ListSigningCertificatesInput{UserName: name}))(t); len(out.Certificates) != 0 {
+	if out := testutil.Must(c.ListSigningCertificates(ctx, &iam.ListSigningCertificatesInput{UserName: name}))(t); len(out.Certificates) != 0 {
 		t.Errorf("%+v", out)
 	}
-	if out := must(c.ListServiceSpecificCredentials(ctx, &iam.ListServiceSpecificCredentialsInput{UserName: name}))(t); len(out.ServiceSpecificCredentials) != 0 {
+	if out := testutil.Must(c.ListServiceSpecificCredentials(ctx, &iam.ListServiceSpecificCredentialsInput{UserName: name}))(t); len(out.ServiceSpecificCredentials) != 0 {
 		t.Errorf("%+v", out)
 	}
 	_, err := c.DeleteLoginProfile(ctx, &iam.DeleteLoginProfileInput{UserName: name})
@@ -212,30 +214,30 @@ func deletingUser(t *testing.T, l *grantLab) {
 	wantFailure(t, "of nobody", err, "NoSuchEntity: The user with name stranger cannot be found.")
 	_, err = c.GetAccountPasswordPolicy(ctx, &iam.GetAccountPasswordPolicyInput{})
 	wantFailure(t, "GetAccountPasswordPolicy", err, "NoSuchEntity: The Password Policy with domain name "+owner+" cannot be found.")
-	if out := must(c.ListAccountAliases(ctx, &iam.ListAccountAliasesInput{}))(t); len(out.AccountAliases) != 0 {
+	if out := testutil.Must(c.ListAccountAliases(ctx, &iam.ListAccountAliasesInput{}))(t); len(out.AccountAliases) != 0 {
 		t.Errorf("%+v", out)
 	}
-	last := must(c.GetAccessKeyLastUsed(ctx, &iam.GetAccessKeyLastUsedInput{AccessKeyId: &leaver.id}))(t)
+	last := testutil.Must(c.GetAccessKeyLastUsed(ctx, &iam.GetAccessKeyLastUsedInput{AccessKeyId: &leaver.id}))(t)
 	if *last.UserName != *name || *last.AccessKeyLastUsed.ServiceName != "N/A" || last.AccessKeyLastUsed.LastUsedDate != nil {
 		t.Errorf("%+v", last)
 	}
 	if _, err := leaver.kms.ListKeys(ctx, &kms.ListKeysInput{}); err == nil {
 		t.Error("a user without policies lists keys")
 	}
-	last = must(c.GetAccessKeyLastUsed(ctx, &iam.GetAccessKeyLastUsedInput{AccessKeyId: &leaver.id}))(t)
+	last = testutil.Must(c.GetAccessKeyLastUsed(ctx, &iam.GetAccessKeyLastUsedInput{AccessKeyId: &leaver.id}))(t)
 	if u := last.AccessKeyLastUsed; *u.ServiceName != "kms" || *u.Region != "us-east-1" || u.LastUsedDate == nil || time.Since(*u.LastUsedDate).Abs() > time.Hour {
 		t.Errorf("after a call: %+v", u)
 	}
 	_, err = l.root(partner).iam.GetAccessKeyLastUsed(ctx, &iam.GetAccessKeyLastUsedInput{AccessKeyId: &leaver.id})
 	wantFailure(t, "another account's key", err, "NoSuchEntity: The Access Key with id "+leaver.id+" cannot be found.")
-	must(c.DeleteAccessKey(ctx, &iam.DeleteAccessKeyInput{UserName: name, AccessKeyId: &leaver.id}))(t)
-	must(c.DeleteUser(ctx, &iam.DeleteUserInput{UserName: name}))(t)
+	testutil.Must(c.DeleteAccessKey(ctx, &iam.DeleteAccessKeyInput{UserName: name, AccessKeyId: &leaver.id}))(t)
+	testutil.Must(c.DeleteUser(ctx, &iam.DeleteUserInput{UserName: name}))(t)
 }
 
 // ciphertextsAsText: a ciphertext that a program has treated as text is invalid, whatever key it seems to name.
 func ciphertextsAsText(t *testing.T, l *grantLab) {
 	who, key := l.as(owner), l.key()
-	blob := must(who.Encrypt(t.Context(), &kms.EncryptInput{KeyId: key, Plaintext: []byte("hello")}))(t).CiphertextBlob
+	blob := testutil.Must(who.Encrypt(t.Context(), &kms.EncryptInput{KeyId: key, Plaintext: []byte("hello")}))(t).CiphertextBlob
 	latin := make([]rune, len(blob))
 	for i, b := range blob {
 		latin[i] = rune(b)
@@ -289,7 +291,7 @@ func largeContexts(t *testing.T, l *grantLab) {
 		KeyId: rsa, Plaintext: []byte("x"), EncryptionAlgorithm: types.EncryptionAlgorithmSpecRsaesOaepSha256, EncryptionContext: map[string]string{"a": "b"},
 	})
 	wantFailure(t, "RSA", err, "ValidationException: EncryptionContext is not supported when encrypting/decrypting with asymmetric CMKs.")
-	must(who.DisableKey(t.Context(), &kms.DisableKeyInput{KeyId: rsa}))(t)
+	testutil.Must(who.DisableKey(t.Context(), &kms.DisableKeyInput{KeyId: rsa}))(t)
 	_, err = who.RotateKeyOnDemand(t.Context(), &kms.RotateKeyOnDemandInput{KeyId: rsa})
 	wantFailure(t, "rotate a disabled RSA key", err, "DisabledException: "+*rsa+" is disabled.")
 }
@@ -298,19 +300,19 @@ func largeContexts(t *testing.T, l *grantLab) {
 func answersOfIAM(t *testing.T, l *grantLab) {
 	c, ctx, name := l.root(owner).iam, t.Context(), aws.String("plain")
 	trust := statement("Allow", "sts:AssumeRole", "", `"Principal":{"AWS":"`+rootOf(owner)+`"}`)
-	made := must(c.CreateRole(ctx, &iam.CreateRoleInput{RoleName: name, AssumeRolePolicyDocument: &trust}))(t).Role
+	made := testutil.Must(c.CreateRole(ctx, &iam.CreateRoleInput{RoleName: name, AssumeRolePolicyDocument: &trust}))(t).Role
 	if made.Description != nil || made.MaxSessionDuration != nil || made.RoleLastUsed != nil {
 		t.Errorf("CreateRole: %+v", made)
 	}
-	if got := must(c.GetRole(ctx, &iam.GetRoleInput{RoleName: name}))(t).Role; got.RoleLastUsed == nil || *got.MaxSessionDuration != 3600 || got.Description != nil {
+	if got := testutil.Must(c.GetRole(ctx, &iam.GetRoleInput{RoleName: name}))(t).Role; got.RoleLastUsed == nil || *got.MaxSessionDuration != 3600 || got.Description != nil {
 		t.Errorf("GetRole: %+v", got)
 	}
-	if got := must(c.GetRole(ctx, &iam.GetRoleInput{RoleName: name}))(t).Role.RoleLastUsed; got.LastUsedDate != nil || got.Region != nil {
+	if got := testutil.Must(c.GetRole(ctx, &iam.GetRoleInput{RoleName: name}))(t).Role.RoleLastUsed; got.LastUsedDate != nil || got.Region != nil {
 		t.Errorf("never used: %+v", got)
 	}
 	s := l.newSession(l.newUser(owner, "assumer", statement("Allow", "sts:AssumeRole", "*")), &sts.AssumeRoleInput{RoleArn: made.Arn})
-	must(s.sts.GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{}))(t)
-	if got := must(c.GetRole(ctx, &iam.GetRoleInput{RoleName: name}))(t).Role.RoleLastUsed; got.LastUsedDate == nil || *got.Region != "us-east-1" {
+	testutil.Must(s.sts.GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{}))(t)
+	if got := testutil.Must(c.GetRole(ctx, &iam.GetRoleInput{RoleName: name}))(t).Role.RoleLastUsed; got.LastUsedDate == nil || *got.Region != "us-east-1" {
 		t.Errorf("used: %+v", got)
 	}
 	for _, arn := range []string{"arn:aws:iam::aws:policyReadOnlyAccess", "not an ARN at all, but long"} {
@@ -326,8 +328,8 @@ func answersOfIAM(t *testing.T, l *grantLab) {
 // sessionTags: the rules of AssumeRole.
 func sessionTags(t *testing.T, l *grantLab) {
 	document := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"` + rootOf(owner) + `"},"Action":["sts:AssumeRole","sts:TagSession"]}]}`
-	role := must(l.root(owner).iam.CreateRole(t.Context(), &iam.CreateRoleInput{RoleName: aws.String("tagged"), AssumeRolePolicyDocument: &document}))(t).Role.Arn
-	must(l.root(owner).iam.PutRolePolicy(t.Context(), &iam.PutRolePolicyInput{RoleName: aws.String("tagged"), PolicyName: aws.String("p"), PolicyDocument: aws.String(statement("Allow", "sts:*", "*"))}))(t)
+	role := testutil.Must(l.root(owner).iam.CreateRole(t.Context(), &iam.CreateRoleInput{RoleName: aws.String("tagged"), AssumeRolePolicyDocument: &document}))(t).Role.Arn
+	testutil.Must(l.root(owner).iam.PutRolePolicy(t.Context(), &iam.PutRolePolicyInput{RoleName: aws.String("tagged"), PolicyName: aws.String("p"), PolicyDocument: aws.String(statement("Allow", "sts:*", "*"))}))(t)
 	who := l.newUser(owner, "tagger", statement("Allow", "sts:*", "*"))
 	tag := func(keys ...string) (tags []ststypes.Tag) {
 		for _, k := range keys {
@@ -349,7 +351,7 @@ func sessionTags(t *testing.T, l *grantLab) {
 // serviceLinkedRoles: the roles of services can be made, so that key policies can name them, but nobody can change them.
 func serviceLinkedRoles(t *testing.T, l *grantLab) {
 	c, ctx := l.root(owner).iam, t.Context()
-	role := must(c.CreateServiceLinkedRole(ctx, &iam.CreateServiceLinkedRoleInput{AWSServiceName: aws.String("autoscaling.amazonaws.com")}))(t).Role
+	role := testutil.Must(c.CreateServiceLinkedRole(ctx, &iam.CreateServiceLinkedRoleInput{AWSServiceName: aws.String("autoscaling.amazonaws.com")}))(t).Role
 	if *role.Arn != "arn:aws:iam::"+owner+":role/aws-service-role/autoscaling.amazonaws.com/AWSServiceRoleForAutoScaling" {
 		t.Errorf("made %s", *role.Arn)
 	}
@@ -362,8 +364,8 @@ func serviceLinkedRoles(t *testing.T, l *grantLab) {
 	wantFailure(t, "attach", err, "UnmodifiableEntity: …")
 	_, err = c.DeleteRole(ctx, &iam.DeleteRoleInput{RoleName: role.RoleName})
 	wantFailure(t, "DeleteRole", err, "UnmodifiableEntity: …")
-	task := must(c.DeleteServiceLinkedRole(ctx, &iam.DeleteServiceLinkedRoleInput{RoleName: role.RoleName}))(t).DeletionTaskId
-	if got := must(c.GetServiceLinkedRoleDeletionStatus(ctx, &iam.GetServiceLinkedRoleDeletionStatusInput{DeletionTaskId: task}))(t); got.Status != "SUCCEEDED" {
+	task := testutil.Must(c.DeleteServiceLinkedRole(ctx, &iam.DeleteServiceLinkedRoleInput{RoleName: role.RoleName}))(t).DeletionTaskId
+	if got := testutil.Must(c.GetServiceLinkedRoleDeletionStatus(ctx, &iam.GetServiceLinkedRoleDeletionStatusInput{DeletionTaskId: task}))(t); got.Status != "SUCCEEDED" {
 		t.Errorf("%+v", got)
 	}
 	_, err = c.GetRole(ctx, &iam.GetRoleInput{RoleName: role.RoleName})

@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // conditionCase is a condition key as a call shows it: the condition with the right value lets the call through, the one with the
@@ -30,7 +33,7 @@ func TestConditionKeys(t *testing.T) {
 	l := newGrantLab(t)
 	l.newUser(owner, "other", "")
 	u := l.newUser(owner, "cara", "")
-	must(l.root(owner).iam.TagUser(t.Context(), &iam.TagUserInput{UserName: aws.String("cara"), Tags: tag("team", "red")}))(t)
+	testutil.Must(l.root(owner).iam.TagUser(t.Context(), &iam.TagUserInput{UserName: aws.String("cara"), Tags: tag("team", "red")}))(t)
 	l.check(u, l.conditionsOfCallers())
 	l.check(u, l.conditionsOfKeys())
 	l.check(u, l.conditionsOfRequests())
@@ -70,7 +73,7 @@ func (l *grantLab) conditionsOfCallers() []conditionCase {
 			return second(u.kms.ListKeys(l.t.Context(), nil, kms.WithAPIOptions(smithyhttp.AddHeaderValue(name, value))))
 		}
 	}
-	id := *must(l.root(owner).iam.GetUser(l.t.Context(), &iam.GetUserInput{UserName: aws.String("cara")}))(l.t).User.UserId
+	id := *testutil.Must(l.root(owner).iam.GetUser(l.t.Context(), &iam.GetUserInput{UserName: aws.String("cara")}))(l.t).User.UserId
 	role := l.newRole(owner, "conditions", rootOf(owner), allKMS)
 	tomorrow, yesterday := time.Now().Add(24*time.Hour).UTC(), time.Now().Add(-24*time.Hour).UTC()
 	return []conditionCase{
@@ -104,7 +107,7 @@ func (l *grantLab) assumes(role string) func(*login) error {
 	return func(u *login) error {
 		_, err := u.sts.AssumeRole(l.t.Context(), &sts.AssumeRoleInput{RoleArn: &role, RoleSessionName: aws.String("s1")})
 		if err != nil && strings.HasPrefix(failure(err), "AccessDenied:") {
-			return errOf("AccessDeniedException")
+			return errors.New("AccessDeniedException")
 		}
 		return err
 	}
@@ -123,7 +126,7 @@ func (l *grantLab) conditionsOfKeys() []conditionCase {
 		in.Tags = []types.Tag{{TagKey: aws.String("team"), TagValue: aws.String("red")}}
 	})
 	multi := l.key(func(in *kms.CreateKeyInput) { in.MultiRegion = aws.Bool(true) })
-	must(root.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/app"), TargetKeyId: key}))(l.t)
+	testutil.Must(root.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/app"), TargetKeyId: key}))(l.t)
 	use := l.describe(key)
 	byAlias := l.describe(aws.String("alias/app"))
 	return []conditionCase{
@@ -162,7 +165,7 @@ func (l *grantLab) conditionsOfRequests() []conditionCase {
 	encrypt := func(u *login) error {
 		return second(u.kms.Encrypt(ctx, &kms.EncryptInput{KeyId: key, Plaintext: []byte("x"), EncryptionContext: pairs}))
 	}
-	sealed := must(l.as(owner).Encrypt(ctx, &kms.EncryptInput{KeyId: key, Plaintext: []byte("x")}))(l.t).CiphertextBlob
+	sealed := testutil.Must(l.as(owner).Encrypt(ctx, &kms.EncryptInput{KeyId: key, Plaintext: []byte("x")}))(l.t).CiphertextBlob
 	reencrypt := func(to *string) func(*login) error {
 		return func(u *login) error {
 			return second(u.kms.ReEncrypt(ctx, &kms.ReEncryptInput{CiphertextBlob: sealed, DestinationKeyId: to}))

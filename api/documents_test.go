@@ -13,6 +13,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	ststypes "github.com/aws/aws-sdk-go-v2/service/sts/types"
 	"github.com/aws/smithy-go"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // deciding is a document that decides alone whether somebody may use a key.
@@ -103,8 +105,8 @@ func only[T any](_ T, err error) error { return err }
 func (l *documentLab) managed(name string) (arn *string, take, give func() error) {
 	l.t.Helper()
 	ctx := l.t.Context()
-	arn = must(l.admin.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: &name, PolicyDocument: aws.String(statement("Allow", "*", "*"))}))(l.t).Policy.Arn
-	must(l.admin.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: arn, PolicyDocument: aws.String(statement("Deny", "*", "*"))}))(l.t)
+	arn = testutil.Must(l.admin.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: &name, PolicyDocument: aws.String(statement("Allow", "*", "*"))}))(l.t).Policy.Arn
+	testutil.Must(l.admin.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: arn, PolicyDocument: aws.String(statement("Deny", "*", "*"))}))(l.t)
 	to := func(version string) func() error {
 		return func() error {
 			return only(l.admin.SetDefaultPolicyVersion(ctx, &iam.SetDefaultPolicyVersionInput{PolicyArn: arn, VersionId: &version}))
@@ -140,28 +142,28 @@ func (l *documentLab) ofUsers() []deciding {
 
 	arn, take, give := l.managed("users")
 	u := l.newUser(owner, "managed", "")
-	must(l.admin.AttachUserPolicy(ctx, &iam.AttachUserPolicyInput{UserName: user("managed"), PolicyArn: arn}))(l.t)
+	testutil.Must(l.admin.AttachUserPolicy(ctx, &iam.AttachUserPolicyInput{UserName: user("managed"), PolicyArn: arn}))(l.t)
 	add("user's managed policy", u, take, give)
 
 	arn, take, give = l.managed("boundaries")
 	u = l.newUser(owner, "bounded", all)
-	must(l.admin.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: user("bounded"), PermissionsBoundary: arn}))(l.t)
+	testutil.Must(l.admin.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: user("bounded"), PermissionsBoundary: arn}))(l.t)
 	add("boundary", u, take, give)
 
 	arn, take, give = l.managed("groups")
 	u = l.newUser(owner, "member", "")
-	group := must(l.admin.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("g")}))(l.t).Group.GroupName
-	must(l.admin.AttachGroupPolicy(ctx, &iam.AttachGroupPolicyInput{GroupName: group, PolicyArn: arn}))(l.t)
-	must(l.admin.AddUserToGroup(ctx, &iam.AddUserToGroupInput{GroupName: group, UserName: user("member")}))(l.t)
+	group := testutil.Must(l.admin.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("g")}))(l.t).Group.GroupName
+	testutil.Must(l.admin.AttachGroupPolicy(ctx, &iam.AttachGroupPolicyInput{GroupName: group, PolicyArn: arn}))(l.t)
+	testutil.Must(l.admin.AddUserToGroup(ctx, &iam.AddUserToGroupInput{GroupName: group, UserName: user("member")}))(l.t)
 	add("group's managed policy", u, take, give)
 	add("membership of a group", u, func() error {
 		return only(l.admin.RemoveUserFromGroup(ctx, &iam.RemoveUserFromGroupInput{GroupName: group, UserName: user("member")}))
 	}, func() error {
 		return only(l.admin.AddUserToGroup(ctx, &iam.AddUserToGroupInput{GroupName: group, UserName: user("member")}))
 	})
-	own := must(l.admin.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("h")}))(l.t).Group.GroupName
+	own := testutil.Must(l.admin.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("h")}))(l.t).Group.GroupName
 	u = l.newUser(owner, "another", "")
-	must(l.admin.AddUserToGroup(ctx, &iam.AddUserToGroupInput{GroupName: own, UserName: user("another")}))(l.t)
+	testutil.Must(l.admin.AddUserToGroup(ctx, &iam.AddUserToGroupInput{GroupName: own, UserName: user("another")}))(l.t)
 	give = func() error {
 		return only(l.admin.PutGroupPolicy(ctx, &iam.PutGroupPolicyInput{GroupName: own, PolicyName: aws.String("p"), PolicyDocument: &all}))
 	}
@@ -215,7 +217,7 @@ func (l *documentLab) ofSessions() []deciding {
 		take: status(iamtypes.StatusTypeInactive), give: status(iamtypes.StatusTypeActive)})
 
 	broker := l.newUser(owner, "broker", all)
-	c := must(broker.sts.GetFederationToken(ctx, &sts.GetFederationTokenInput{Name: aws.String("guest"), Policy: &all}))(l.t).Credentials
+	c := testutil.Must(broker.sts.GetFederationToken(ctx, &sts.GetFederationTokenInput{Name: aws.String("guest"), Policy: &all}))(l.t).Credentials
 	list = append(list, deciding{name: "policy of the user behind a federated user", who: of(l.login(*c.AccessKeyId, *c.SecretAccessKey, *c.SessionToken)),
 		take: func() error {
 			return only(l.admin.DeleteUserPolicy(ctx, &iam.DeleteUserPolicyInput{UserName: aws.String("broker"), PolicyName: aws.String("p")}))

@@ -26,6 +26,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/hsmtest"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/envelope"
 )
@@ -55,7 +56,7 @@ func (c *traces) hold(t *testing.T, w *httptest.ResponseRecorder, patterns ...st
 	for name, values := range w.Result().Header {
 		fmt.Fprintf(&c.text, "%s: %s\n", name, values[0])
 	}
-	for _, family := range must(c.Gather())(t) {
+	for _, family := range testutil.Must(c.Gather())(t) {
 		for _, m := range family.Metric {
 			if n := m.GetCounter().GetValue() + m.GetGauge().GetValue() + float64(m.GetHistogram().GetSampleCount()); n > 0 {
 				c.text.WriteString(family.GetName())
@@ -78,9 +79,9 @@ func (c *traces) hold(t *testing.T, w *httptest.ResponseRecorder, patterns ...st
 func TestTracesOfRequests(t *testing.T) {
 	l := newGrantLab(t)
 	root, admin, service := l.root(owner), l.newUser(owner, "admin", statement("Allow", "*", "*")), l.newService("ssm")
-	key := must(l.service.AddOperator(t.Context(), "olga"))(t).AccessKeys[0]
+	key := testutil.Must(l.service.AddOperator(t.Context(), "olga"))(t).AccessKeys[0]
 	olga := &login{id: key.AccessKeyID, secret: key.SecretAccessKey}
-	token := must(root.sts.GetSessionToken(t.Context(), &sts.GetSessionTokenInput{}))(t).Credentials
+	token := testutil.Must(root.sts.GetSessionToken(t.Context(), &sts.GetSessionTokenInput{}))(t).Credentials
 	session := &login{id: *token.AccessKeyId, secret: *token.SecretAccessKey, token: *token.SessionToken}
 	operator := &api.OperatorAPI{
 		Act: func(r *http.Request) *acts.Act { return acts.Of(r.Method + " " + r.URL.Path) },
@@ -235,7 +236,7 @@ func TestUndecidedForOtherRegions(t *testing.T) {
 		c.hold(t, httptest.NewRecorder(), want...)
 	}
 	question := func(operation, principal, id string) []byte {
-		return must(json.Marshal(region.Question{
+		return testutil.Must(json.Marshal(region.Question{
 			Operation: operation, RequestID: aRequest, Account: owner, KeyID: id, Spec: "SYMMETRIC_DEFAULT", Usage: "ENCRYPT_DECRYPT", Origin: "AWS_KMS",
 			PrimaryRegion: "us-east-1", Caller: region.Claim{Account: owner, Principal: principal, SourceIP: "192.0.2.1"},
 		}))(t)
@@ -258,11 +259,11 @@ func TestUndecidedForOtherRegions(t *testing.T) {
 // TestTracesOfServedStores: how a request to a served store is answered, recorded, logged and counted, for each way that it can end.
 func TestTracesOfServedStores(t *testing.T) {
 	l, ctx, c := newGrantLab(t), t.Context(), new(traces)
-	credential := must(l.service.ServeStore(ctx, "s", ""))(t).Credential
+	credential := testutil.Must(l.service.ServeStore(ctx, "s", ""))(t).Credential
 	good := login{id: credential.AccessKeyID, secret: credential.RawSecretAccess}
-	key := must(l.as(partner).CreateKey(ctx, &kms.CreateKeyInput{}))(t).KeyMetadata.Arn
+	key := testutil.Must(l.as(partner).CreateKey(ctx, &kms.CreateKeyInput{}))(t).KeyMetadata.Arn
 	allow := func(use ...string) {
-		must(l.service.ServeKey(ctx, "s", region.ServedKeyWish{Key: *key, ID: "k1", Use: &use}))(t)
+		testutil.Must(l.service.ServeKey(ctx, "s", region.ServedKeyWish{Key: *key, ID: "k1", Use: &use}))(t)
 	}
 	allow("ENCRYPT", "DECRYPT")
 	metrics, ready, fleets, who := xksproxy.NewMetrics(), false, 0, &good
@@ -333,16 +334,16 @@ func TestTracesOfServedStores(t *testing.T) {
 	c.full = errors.New("the disk is full")
 	call("keys/k1/decrypt", sealed, "answer 500.*cannot be recorded", "ERROR.*disk is full")
 	c.full = nil
-	must(l.as(partner).DisableKey(ctx, &kms.DisableKeyInput{KeyId: key}))(t)
+	testutil.Must(l.as(partner).DisableKey(ctx, &kms.DisableKeyInput{KeyId: key}))(t)
 	call("keys/k1/metadata", "", "answer 200.*DISABLED")
 	call("keys/k1/encrypt", text, "answer.*not enabled")
-	must(0, l.service.SetServedPolicy(ctx, "s", `{"Statement":[{"Sid":"One","Effect":"Allow","Operation":["GetKeyMetadata"]}]}`))(t)
+	testutil.Must(0, l.service.SetServedPolicy(ctx, "s", `{"Statement":[{"Sid":"One","Effect":"Allow","Operation":["GetKeyMetadata"]}]}`))(t)
 	l.hsm.Inject(hsmtest.Fault{}) // the secret of a changed store is opened anew
 	call("keys/k1/metadata", "", "answer 500", "ERROR", "!record")
 	l.hsm.Heal()
-	must(0, l.service.BlockServedStore(ctx, "s", true))(t)
+	testutil.Must(0, l.service.BlockServedStore(ctx, "s", true))(t)
 	call("health", "", "answer.*is blocked")
-	must(0, l.service.BlockServedStore(ctx, "s", false))(t)
+	testutil.Must(0, l.service.BlockServedStore(ctx, "s", false))(t)
 	call("keys/k1/metadata", "", "answer 200", `"decidedBy":"[^"]*One`)
 	call("keys/k1/encrypt", text, "answer 403")
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 func (l *grantLab) encapsulationKey(spec types.KeySpec) *string {
@@ -25,23 +27,23 @@ func TestEncapsulation(t *testing.T) {
 	c, ctx := l.as(owner), t.Context()
 	for spec, size := range map[types.KeySpec]int{types.KeySpecMlKem512: 768, types.KeySpecMlKem768: 1088, types.KeySpecMlKem1024: 1568} {
 		key := l.encapsulationKey(spec)
-		md := must(c.DescribeKey(ctx, &kms.DescribeKeyInput{KeyId: key}))(t).KeyMetadata
+		md := testutil.Must(c.DescribeKey(ctx, &kms.DescribeKeyInput{KeyId: key}))(t).KeyMetadata
 		if len(md.EncapsulationAlgorithms) != 1 || md.EncapsulationAlgorithms[0] != types.EncapsulationAlgorithmSpecMlKem || md.SigningAlgorithms != nil {
 			t.Errorf("%s: metadata %+v", spec, md)
 		}
-		made := must(c.Encapsulate(ctx, &kms.EncapsulateInput{KeyId: key, EncapsulationAlgorithm: types.EncapsulationAlgorithmSpecMlKem}))(t)
+		made := testutil.Must(c.Encapsulate(ctx, &kms.EncapsulateInput{KeyId: key, EncapsulationAlgorithm: types.EncapsulationAlgorithmSpecMlKem}))(t)
 		if len(made.SharedSecret) != 32 || len(made.SharedSecretCiphertextBlob) != size || *made.KeyId != *md.Arn {
 			t.Errorf("%s: a secret of %d bytes in %d, of %s", spec, len(made.SharedSecret), len(made.SharedSecretCiphertextBlob), *made.KeyId)
 		}
 		in := &kms.DecapsulateInput{
 			KeyId: key, EncapsulationAlgorithm: types.EncapsulationAlgorithmSpecMlKem, SharedSecretCiphertextBlob: made.SharedSecretCiphertextBlob,
 		}
-		if got := must(c.Decapsulate(ctx, in))(t); !bytes.Equal(got.SharedSecret, made.SharedSecret) {
+		if got := testutil.Must(c.Decapsulate(ctx, in))(t); !bytes.Equal(got.SharedSecret, made.SharedSecret) {
 			t.Errorf("%s: another secret came back", spec)
 		}
 		in.SharedSecretCiphertextBlob = bytes.Clone(made.SharedSecretCiphertextBlob)
 		in.SharedSecretCiphertextBlob[0] ^= 1
-		if got := must(c.Decapsulate(ctx, in))(t); len(got.SharedSecret) != 32 || bytes.Equal(got.SharedSecret, made.SharedSecret) {
+		if got := testutil.Must(c.Decapsulate(ctx, in))(t); len(got.SharedSecret) != 32 || bytes.Equal(got.SharedSecret, made.SharedSecret) {
 			t.Errorf("%s: a changed ciphertext is not rejected implicitly", spec)
 		}
 		in.SharedSecretCiphertextBlob = in.SharedSecretCiphertextBlob[1:]
@@ -49,7 +51,7 @@ func TestEncapsulation(t *testing.T) {
 		wantFailure(t, "a short ciphertext", err, "InvalidCiphertextException…")
 	}
 	key := l.encapsulationKey(types.KeySpecMlKem768)
-	public := must(c.GetPublicKey(ctx, &kms.GetPublicKeyInput{KeyId: key}))(t)
+	public := testutil.Must(c.GetPublicKey(ctx, &kms.GetPublicKeyInput{KeyId: key}))(t)
 	var spki struct {
 		Algorithm pkix.AlgorithmIdentifier
 		Key       asn1.BitString
@@ -57,8 +59,8 @@ func TestEncapsulation(t *testing.T) {
 	if _, err := asn1.Unmarshal(public.PublicKey, &spki); err != nil || len(public.EncapsulationAlgorithms) != 1 {
 		t.Fatalf("%v, %v", err, public.EncapsulationAlgorithms)
 	}
-	secret, ciphertext := must(mlkem.NewEncapsulationKey768(spki.Key.RightAlign()))(t).Encapsulate()
-	got := must(c.Decapsulate(ctx, &kms.DecapsulateInput{
+	secret, ciphertext := testutil.Must(mlkem.NewEncapsulationKey768(spki.Key.RightAlign()))(t).Encapsulate()
+	got := testutil.Must(c.Decapsulate(ctx, &kms.DecapsulateInput{
 		KeyId: key, EncapsulationAlgorithm: types.EncapsulationAlgorithmSpecMlKem, SharedSecretCiphertextBlob: ciphertext,
 	}))(t)
 	if !bytes.Equal(got.SharedSecret, secret) {
@@ -88,13 +90,13 @@ func TestEncapsulationRefusals(t *testing.T) {
 	wantFailure(t, "imported", err, "ValidationException…")
 	user := l.newUser(owner, "u", "")
 	wantFailure(t, "nobody's permission", encapsulate(user.kms, key, false), "AccessDeniedException…")
-	must(c.CreateGrant(ctx, &kms.CreateGrantInput{
+	testutil.Must(c.CreateGrant(ctx, &kms.CreateGrantInput{
 		KeyId: key, GranteePrincipal: aws.String(userARN("u")), Operations: []types.GrantOperation{types.GrantOperationEncapsulate},
 	}))(t)
 	if err := encapsulate(user.kms, key, false); err != nil {
 		t.Errorf("by a grant: %v", err)
 	}
-	must(c.DisableKey(ctx, &kms.DisableKeyInput{KeyId: key}))(t)
+	testutil.Must(c.DisableKey(ctx, &kms.DisableKeyInput{KeyId: key}))(t)
 	wantFailure(t, "a disabled key", encapsulate(c, key, false), "DisabledException…")
 }
 
@@ -103,14 +105,14 @@ func TestEncapsulationKeyPairs(t *testing.T) {
 	l := newGrantLab(t)
 	key := l.key()
 	for _, spec := range []types.DataKeyPairSpec{types.DataKeyPairSpecMlKem512, types.DataKeyPairSpecMlKem768, types.DataKeyPairSpecMlKem1024} {
-		pair := must(l.as(owner).GenerateDataKeyPair(t.Context(), &kms.GenerateDataKeyPairInput{KeyId: key, KeyPairSpec: spec}))(t)
+		pair := testutil.Must(l.as(owner).GenerateDataKeyPair(t.Context(), &kms.GenerateDataKeyPairInput{KeyId: key, KeyPairSpec: spec}))(t)
 		if len(pair.PrivateKeyPlaintext) != 86 {
 			t.Errorf("%s: a private key of %d bytes", spec, len(pair.PrivateKeyPlaintext))
 		}
 		if spec != types.DataKeyPairSpecMlKem768 {
 			continue
 		}
-		priv := must(mlkem.NewDecapsulationKey768(pair.PrivateKeyPlaintext[22:]))(t)
+		priv := testutil.Must(mlkem.NewDecapsulationKey768(pair.PrivateKeyPlaintext[22:]))(t)
 		if !bytes.HasSuffix(pair.PublicKey, priv.EncapsulationKey().Bytes()) {
 			t.Error("the halves of the pair do not belong together")
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 )
 
@@ -103,11 +104,11 @@ func TestFailingHSM(t *testing.T) {
 	}
 	ctx, root := t.Context(), l.root(owner)
 	key, mac := l.key(), l.key(func(in *kms.CreateKeyInput) { in.KeySpec, in.KeyUsage = "HMAC_256", "GENERATE_VERIFY_MAC" })
-	sealed := must(root.kms.Encrypt(ctx, &kms.EncryptInput{KeyId: key, Plaintext: []byte("x")}))(t).CiphertextBlob
+	sealed := testutil.Must(root.kms.Encrypt(ctx, &kms.EncryptInput{KeyId: key, Plaintext: []byte("x")}))(t).CiphertextBlob
 	grant := &kms.CreateGrantInput{KeyId: key, GranteePrincipal: aws.String(rootOf(partner)), Operations: []types.GrantOperation{"Encrypt"}}
 	// The keys for tokens are derived now: after a failure, that is not tried again for a second.
-	must(root.kms.CreateGrant(ctx, grant))(t)
-	must(root.sts.GetSessionToken(ctx, &sts.GetSessionTokenInput{}))(t)
+	testutil.Must(root.kms.CreateGrant(ctx, grant))(t)
+	testutil.Must(root.sts.GetSessionToken(ctx, &sts.GetSessionTokenInput{}))(t)
 	for name, call := range map[string]func() error{
 		"Encrypt": func() error {
 			return only(root.kms.Encrypt(ctx, &kms.EncryptInput{KeyId: key, Plaintext: []byte("x")}))

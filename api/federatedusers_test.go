@@ -7,6 +7,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestFederatedUsers: a federated user has what the user and the session policy allow together, and what a grant gives it by name.
@@ -16,7 +18,7 @@ func TestFederatedUsers(t *testing.T) {
 	user := l.newUser(owner, "u", statement("Allow", "sts:GetFederationToken", "*")+"")
 	all := l.newUser(owner, "all", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["sts:GetFederationToken","kms:ListKeys","kms:ListAliases"],"Resource":"*"}]}`)
 	federated := func(by *login, policy *string) *login {
-		out := must(by.sts.GetFederationToken(ctx, &sts.GetFederationTokenInput{Name: aws.String("guest"), Policy: policy}))(t)
+		out := testutil.Must(by.sts.GetFederationToken(ctx, &sts.GetFederationTokenInput{Name: aws.String("guest"), Policy: policy}))(t)
 		if *out.FederatedUser.Arn != "arn:aws:sts::"+owner+":federated-user/guest" || *out.FederatedUser.FederatedUserId != owner+":guest" {
 			t.Errorf("%+v", out.FederatedUser)
 		}
@@ -39,7 +41,7 @@ func TestFederatedUsers(t *testing.T) {
 		}
 	}
 	guest := federated(user, nil)
-	me := must(guest.sts.GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{}))(t)
+	me := testutil.Must(guest.sts.GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{}))(t)
 	if _, err := guest.sts.GetFederationToken(ctx, &sts.GetFederationTokenInput{Name: aws.String("next")}); err == nil {
 		t.Error("a federated user makes another one")
 	}
@@ -51,7 +53,7 @@ func TestFederatedUsers(t *testing.T) {
 	if describe() == nil {
 		t.Error("a key without a grant is described")
 	}
-	must(l.as(owner).CreateGrant(ctx, &kms.CreateGrantInput{KeyId: key, GranteePrincipal: me.Arn, Operations: []types.GrantOperation{types.GrantOperationDescribeKey}}))(t)
+	testutil.Must(l.as(owner).CreateGrant(ctx, &kms.CreateGrantInput{KeyId: key, GranteePrincipal: me.Arn, Operations: []types.GrantOperation{types.GrantOperationDescribeKey}}))(t)
 	if err := describe(); err != nil {
 		t.Errorf("by a grant to the federated user: %v", err)
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // same checks that a member of a record equals a JSON text.
@@ -34,9 +36,9 @@ func TestRecordsOfThree(t *testing.T) {
 	from := l.key(open)
 	in := &kms.CreateKeyInput{}
 	open(in)
-	to := must(l.as(partner).CreateKey(t.Context(), in))(t).KeyMetadata.Arn
-	text := must(l.as(owner).Encrypt(t.Context(), &kms.EncryptInput{KeyId: from, Plaintext: []byte("x")}))(t).CiphertextBlob
-	must(l.as(stranger).ReEncrypt(t.Context(), &kms.ReEncryptInput{CiphertextBlob: text, SourceKeyId: from, DestinationKeyId: to}))(t)
+	to := testutil.Must(l.as(partner).CreateKey(t.Context(), in))(t).KeyMetadata.Arn
+	text := testutil.Must(l.as(owner).Encrypt(t.Context(), &kms.EncryptInput{KeyId: from, Plaintext: []byte("x")}))(t).CiphertextBlob
+	testutil.Must(l.as(stranger).ReEncrypt(t.Context(), &kms.ReEncryptInput{CiphertextBlob: text, SourceKeyId: from, DestinationKeyId: to}))(t)
 	var accounts []any
 	ids, shared := make(map[any]bool), make(map[any]bool)
 	for _, r := range l.recorded("ReEncrypt") {
@@ -86,7 +88,7 @@ func TestGrantRecords(t *testing.T) {
 			KeyId: key, GranteePrincipal: aws.String(rootOf(stranger)), RetiringPrincipal: aws.String(rootOf(owner)), Name: aws.String("n"),
 			Operations: []types.GrantOperation{"Encrypt"}, Constraints: &types.GrantConstraints{EncryptionContextSubset: pairs{"a": "b"}},
 		}
-		g := must(l.as(caller).CreateGrant(ctx, in))(t)
+		g := testutil.Must(l.as(caller).CreateGrant(ctx, in))(t)
 		parameters := `"keyId":"` + *key + `","granteePrincipal":"` + rootOf(stranger) + `","retiringPrincipal":"` + rootOf(owner) + `","operations":["Encrypt"],"constraints":{"encryptionContextSubset":{"a":"b"}},"name":"n"`
 		answer := `{"grantId":"` + *g.GrantId + `","keyId":"` + *key + `"}`
 		r := once("CreateGrant", "")
@@ -96,7 +98,7 @@ func TestGrantRecords(t *testing.T) {
 		same(t, r, "readOnly", "false")
 		same(t, r, "additionalEventData", "")
 
-		again := must(l.as(caller).CreateGrant(ctx, in))(t) // named: it is there
+		again := testutil.Must(l.as(caller).CreateGrant(ctx, in))(t) // named: it is there
 		in.GrantTokens = []string{*again.GrantToken}
 		same(t, once("CreateGrant", ""), "responseElements", answer)
 		in.DryRun = aws.Bool(true)
@@ -106,12 +108,12 @@ func TestGrantRecords(t *testing.T) {
 		same(t, r, "requestParameters", "{"+parameters+`,"dryRun":true}`)
 		same(t, r, "responseElements", "null")
 
-		must(l.as(caller).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key, GrantId: g.GrantId, Limit: aws.Int32(5)}))(t)
+		testutil.Must(l.as(caller).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key, GrantId: g.GrantId, Limit: aws.Int32(5)}))(t)
 		r = once("ListGrants", "")
 		same(t, r, "requestParameters", `{"limit":5,"keyId":"`+*key+`","grantId":"`+*g.GrantId+`"}`)
 		same(t, r, "responseElements", "null")
 		same(t, r, "resources", resource)
-		must(l.as(caller).ListRetirableGrants(ctx, &kms.ListRetirableGrantsInput{RetiringPrincipal: aws.String(rootOf(caller))}))(t)
+		testutil.Must(l.as(caller).ListRetirableGrants(ctx, &kms.ListRetirableGrantsInput{RetiringPrincipal: aws.String(rootOf(caller))}))(t)
 		r = once("ListRetirableGrants", "")
 		same(t, r, "requestParameters", `{"retiringPrincipal":"`+rootOf(caller)+`"}`)
 		same(t, r, "resources", "[]")
@@ -119,19 +121,19 @@ func TestGrantRecords(t *testing.T) {
 		_, err = l.as(caller).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: aws.String(aGrant)})
 		wantFailure(t, "unknown grant", err, "NotFoundException…")
 		same(t, once("RevokeGrant", "NotFoundException"), "requestParameters", `{"keyId":"`+*key+`","grantId":"`+aGrant+`"}`)
-		must(l.as(caller).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: g.GrantId}))(t)
+		testutil.Must(l.as(caller).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: g.GrantId}))(t)
 		r = once("RevokeGrant", "")
 		same(t, r, "responseElements", "null")
 		same(t, r, "resources", resource)
 
 		in.DryRun = nil
-		g = must(l.as(caller).CreateGrant(ctx, in))(t)
+		g = testutil.Must(l.as(caller).CreateGrant(ctx, in))(t)
 		_, err = l.as(stranger).RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: g.GrantToken})
 		wantFailure(t, "stranger", err, denied(stranger, "RetireGrant")+hidden)
 		if records := l.recorded("RetireGrant"); len(records) != 1 || records[0]["errorCode"] != "AccessDenied" || records[0]["recipientAccountId"] != stranger {
 			t.Errorf("a denied RetireGrant: %v", records)
 		}
-		must(l.as(caller).RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: g.GrantToken}))(t)
+		testutil.Must(l.as(caller).RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: g.GrantToken}))(t)
 		r = once("RetireGrant", "")
 		same(t, r, "requestParameters", "null")
 		same(t, r, "responseElements", "null")

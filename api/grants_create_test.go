@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 var (
@@ -32,7 +33,7 @@ func TestCreateGrant(t *testing.T) {
 	if !grantID.MatchString(*out.GrantId) || !grantToken.MatchString(*out.GrantToken) || *plain.GrantId == *out.GrantId {
 		t.Errorf("ids %s and %s, token %s", *out.GrantId, *plain.GrantId, *out.GrantToken)
 	}
-	list := must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key}))(t)
+	list := testutil.Must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key}))(t)
 	if len(list.Grants) != 2 || list.Truncated || list.NextMarker != nil {
 		t.Fatalf("%+v", list)
 	}
@@ -92,7 +93,7 @@ func TestCreateGrantByName(t *testing.T) {
 		}
 	}
 	// The second token is as good as the first, and the grant is gone with it.
-	must(l.as(owner).RetireGrant(t.Context(), &kms.RetireGrantInput{GrantToken: again.GrantToken}))(t)
+	testutil.Must(l.as(owner).RetireGrant(t.Context(), &kms.RetireGrantInput{GrantToken: again.GrantToken}))(t)
 	_, err := l.as(owner).RetireGrant(t.Context(), &kms.RetireGrantInput{GrantToken: first.GrantToken})
 	wantFailure(t, "the first token then", err, "NotFoundException: Grant ID "+*first.GrantId+" is not found.")
 	if third := named(key, nil, encrypt, decrypt); *third.GrantId == *first.GrantId {
@@ -107,8 +108,8 @@ func TestCreateGrantRefusals(t *testing.T) {
 	mac := l.key(func(in *kms.CreateKeyInput) { in.KeySpec, in.KeyUsage = "HMAC_256", "GENERATE_VERIFY_MAC" })
 	signer := l.key(func(in *kms.CreateKeyInput) { in.KeySpec, in.KeyUsage = "ECC_NIST_P256", "SIGN_VERIFY" })
 	off, going, waiting := l.key(), l.key(), l.key(func(in *kms.CreateKeyInput) { in.Origin = "EXTERNAL" })
-	must(l.as(owner).DisableKey(ctx, &kms.DisableKeyInput{KeyId: off}))(t)
-	must(l.as(owner).ScheduleKeyDeletion(ctx, &kms.ScheduleKeyDeletionInput{KeyId: going}))(t)
+	testutil.Must(l.as(owner).DisableKey(ctx, &kms.DisableKeyInput{KeyId: off}))(t)
+	testutil.Must(l.as(owner).ScheduleKeyDeletion(ctx, &kms.ScheduleKeyDeletionInput{KeyId: going}))(t)
 	many, long := pairs{}, strings.Repeat("ä", 385)
 	for i := range 9 {
 		many[fmt.Sprint(i)] = "v"
@@ -187,7 +188,7 @@ func TestCreateGrantRefusals(t *testing.T) {
 			wantFailure(t, fmt.Sprint(name, ", dry run ", dryRun), err, want)
 		}
 	}
-	if grants := must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key}))(t).Grants; len(grants) != 2 {
+	if grants := testutil.Must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key}))(t).Grants; len(grants) != 2 {
 		t.Errorf("%d grants were made, want 2: dry runs and refusals make none", len(grants))
 	}
 }
@@ -209,7 +210,7 @@ func TestCreateGrantQuota(t *testing.T) {
 			KeyId: key, GranteePrincipal: aws.String(rootOf(partner)), Operations: []types.GrantOperation{"Encrypt"}, DryRun: &dryRun})
 		wantFailure(t, "one too many", err, "LimitExceededException: Grants per key quota for this account in this region is 2.")
 	}
-	must(l.as(owner).RevokeGrant(t.Context(), &kms.RevokeGrantInput{KeyId: key, GrantId: first.GrantId}))(t)
+	testutil.Must(l.as(owner).RevokeGrant(t.Context(), &kms.RevokeGrantInput{KeyId: key, GrantId: first.GrantId}))(t)
 	l.grant(key, nil, "Encrypt")
 }
 
@@ -265,11 +266,11 @@ func TestCreateGrantByGrant(t *testing.T) {
 		}
 	}
 	// Children outlive their parents.
-	child := must(l.as(partner).CreateGrant(ctx, &kms.CreateGrantInput{
+	child := testutil.Must(l.as(partner).CreateGrant(ctx, &kms.CreateGrantInput{
 		KeyId: none, GranteePrincipal: aws.String(rootOf(stranger)), Operations: ops("Encrypt")}))(t)
-	must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: none, GrantId: parents[none]}))(t)
-	must(l.as(stranger).Encrypt(ctx, &kms.EncryptInput{KeyId: none, Plaintext: []byte("x")}))(t)
-	must(l.as(partner).RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: child.GrantToken}))(t)
+	testutil.Must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: none, GrantId: parents[none]}))(t)
+	testutil.Must(l.as(stranger).Encrypt(ctx, &kms.EncryptInput{KeyId: none, Plaintext: []byte("x")}))(t)
+	testutil.Must(l.as(partner).RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: child.GrantToken}))(t)
 }
 
 // TestCreateGrantConditions: a key policy limits what grants a foreign account may make.
@@ -279,7 +280,7 @@ func TestCreateGrantConditions(t *testing.T) {
 	key := l.key()
 	try := func(condition string, change func(*kms.CreateGrantInput), ok bool) {
 		t.Helper()
-		must(l.as(owner).PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: key, Policy: aws.String(`{"Version":"2012-10-17","Statement":[
+		testutil.Must(l.as(owner).PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: key, Policy: aws.String(`{"Version":"2012-10-17","Statement":[
 			{"Effect":"Allow","Principal":{"AWS":"` + rootOf(owner) + `"},"Action":"kms:*","Resource":"*"},
 			{"Effect":"Allow","Principal":{"AWS":"` + rootOf(partner) + `"},"Action":"kms:CreateGrant","Resource":"*","Condition":{` + condition + `}}]}`)}))(t)
 		in := &kms.CreateGrantInput{

@@ -15,6 +15,7 @@ import (
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestRetireGrant: the grant decides who may retire it, and the key policy does not.
@@ -22,7 +23,7 @@ func TestRetireGrant(t *testing.T) {
 	l := newGrantLab(t)
 	ctx := t.Context()
 	key := l.key()
-	must(l.as(owner).PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: key, Policy: aws.String(`{"Version":"2012-10-17","Statement":[
+	testutil.Must(l.as(owner).PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: key, Policy: aws.String(`{"Version":"2012-10-17","Statement":[
 		{"Effect":"Allow","Principal":{"AWS":"` + rootOf(owner) + `"},"Action":"kms:*","Resource":"*"},
 		{"Effect":"Allow","Principal":{"AWS":["` + rootOf(stranger) + `","` + rootOf(partner) + `"]},"Action":["kms:RetireGrant","kms:CreateGrant"],"Resource":"*"},
 		{"Effect":"Deny","Principal":{"AWS":"` + rootOf(partner) + `"},"Action":"kms:RetireGrant","Resource":"*"}]}`)}))(t)
@@ -47,7 +48,7 @@ func TestRetireGrant(t *testing.T) {
 				if c.change != nil {
 					c.change(in)
 				}
-				g := must(l.as(c.issuer).CreateGrant(ctx, in))(t)
+				g := testutil.Must(l.as(c.issuer).CreateGrant(ctx, in))(t)
 				retire := &kms.RetireGrantInput{KeyId: key, GrantId: g.GrantId}
 				if byToken {
 					retire = &kms.RetireGrantInput{GrantToken: g.GrantToken}
@@ -125,9 +126,9 @@ func TestRetireAndRevokeRefusals(t *testing.T) {
 	}
 	// Both work in every key state.
 	second := l.grant(key, nil, "Encrypt")
-	must(l.as(owner).ScheduleKeyDeletion(ctx, &kms.ScheduleKeyDeletionInput{KeyId: key}))(t)
-	must(l.as(owner).RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: g.GrantToken}))(t)
-	must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: second.GrantId}))(t)
+	testutil.Must(l.as(owner).ScheduleKeyDeletion(ctx, &kms.ScheduleKeyDeletionInput{KeyId: key}))(t)
+	testutil.Must(l.as(owner).RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: g.GrantToken}))(t)
+	testutil.Must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: second.GrantId}))(t)
 }
 
 // TestRevokeByPolicy: a key policy lets another account revoke, and no grant does.
@@ -140,12 +141,12 @@ func TestRevokeByPolicy(t *testing.T) {
 			{"Effect":"Allow","Principal":{"AWS":"` + rootOf(partner) + `"},"Action":["kms:RevokeGrant","kms:ListGrants"],"Resource":"*","Condition":{"Bool":{"kms:GrantIsForAWSResource":"false"}}}]}`)
 	})
 	g := l.grant(key, func(in *kms.CreateGrantInput) { in.GranteePrincipal = aws.String(rootOf(stranger)) }, "Encrypt", "RetireGrant")
-	if grants := must(l.as(partner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key}))(t).Grants; len(grants) != 1 {
+	if grants := testutil.Must(l.as(partner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key}))(t).Grants; len(grants) != 1 {
 		t.Errorf("%d grants", len(grants))
 	}
 	_, err := l.as(stranger).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: g.GrantId})
 	wantFailure(t, "the grantee", err, denied(stranger, "RevokeGrant")+hidden)
-	must(l.as(partner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: g.GrantId}))(t)
+	testutil.Must(l.as(partner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: g.GrantId}))(t)
 }
 
 // TestGrantRetries: another attempt of the same SDK call gets the first one's grant, with a token of its own, and does not end a
@@ -224,9 +225,9 @@ func TestGrantsEndWithTheirKey(t *testing.T) {
 		}})
 	}
 	l.proposeAll(bodies)
-	must(l.as(owner).ScheduleKeyDeletion(ctx, &kms.ScheduleKeyDeletionInput{KeyId: key, PendingWindowInDays: aws.Int32(7)}))(t)
+	testutil.Must(l.as(owner).ScheduleKeyDeletion(ctx, &kms.ScheduleKeyDeletionInput{KeyId: key, PendingWindowInDays: aws.Int32(7)}))(t)
 	retirable := func() int {
-		return len(must(l.as(owner).ListRetirableGrants(ctx, &kms.ListRetirableGrantsInput{RetiringPrincipal: aws.String(rootOf(owner)), Limit: aws.Int32(100)}))(t).Grants)
+		return len(testutil.Must(l.as(owner).ListRetirableGrants(ctx, &kms.ListRetirableGrantsInput{RetiringPrincipal: aws.String(rootOf(owner)), Limit: aws.Int32(100)}))(t).Grants)
 	}
 	if n := retirable(); n != 100 {
 		t.Errorf("%d retirable grants on the first page", n)

@@ -24,6 +24,7 @@ import (
 	"github.com/trentkms/trent/hsm/hsmtest"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/soft"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/shape"
 )
@@ -247,7 +248,7 @@ func (l *grantLab) key(change ...func(*kms.CreateKeyInput)) *string {
 	for _, f := range change {
 		f(in)
 	}
-	return must(l.as(owner).CreateKey(l.t.Context(), in))(l.t).KeyMetadata.Arn
+	return testutil.Must(l.as(owner).CreateKey(l.t.Context(), in))(l.t).KeyMetadata.Arn
 }
 
 // grant makes a grant on a key of the owner's, for the partner's root user unless changed.
@@ -257,18 +258,7 @@ func (l *grantLab) grant(key *string, change func(*kms.CreateGrantInput), ops ..
 	if change != nil {
 		change(in)
 	}
-	return must(l.as(owner).CreateGrant(l.t.Context(), in))(l.t)
-}
-
-// must returns the result of a call that has to succeed.
-func must[T any](v T, err error) func(testing.TB) T {
-	return func(t testing.TB) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
+	return testutil.Must(l.as(owner).CreateGrant(l.t.Context(), in))(l.t)
 }
 
 // failure renders an error as "Name: message".

@@ -8,6 +8,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // grantPages walks a list page by page; between, if set, runs after each.
@@ -15,7 +17,7 @@ func grantPages(t *testing.T, fetch func(marker *string) (*kms.ListGrantsOutput,
 	t.Helper()
 	var marker *string
 	for page := 0; ; page++ {
-		out := must(fetch(marker))(t)
+		out := testutil.Must(fetch(marker))(t)
 		for _, g := range out.Grants {
 			ids = append(ids, *g.GrantId)
 		}
@@ -78,7 +80,7 @@ func TestListGrantsPages(t *testing.T) {
 	// The grant at the end of a page goes, a new one comes.
 	got := grantPages(t, list(3, nil), func(page int) {
 		if page == 0 {
-			must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: &all[2]}))(t)
+			testutil.Must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: &all[2]}))(t)
 			all = append(all, *l.grant(key, nil, "Encrypt").GrantId)
 		}
 	})
@@ -108,7 +110,7 @@ func TestListGrantsRefusals(t *testing.T) {
 	key := l.key()
 	l.grant(key, nil, "Encrypt")
 	l.grant(key, nil, "Encrypt")
-	first := must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key, Limit: aws.Int32(1)}))(t)
+	first := testutil.Must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key, Limit: aws.Int32(1)}))(t)
 	limit := "ValidationException: 1 validation error detected: Value '101' at 'limit' failed to satisfy constraint: Member must have value less than or equal to 100"
 	for name, c := range map[string]struct {
 		as   string
@@ -148,9 +150,9 @@ func TestListRetirableGrants(t *testing.T) {
 	var want []string
 	for i := range 6 {
 		account := []string{owner, partner}[i%2]
-		key := must(l.as(account).CreateKey(ctx, &kms.CreateKeyInput{}))(t).KeyMetadata.Arn
+		key := testutil.Must(l.as(account).CreateKey(ctx, &kms.CreateKeyInput{}))(t).KeyMetadata.Arn
 		make := func(retiring *string) string {
-			return *must(l.as(account).CreateGrant(ctx, &kms.CreateGrantInput{
+			return *testutil.Must(l.as(account).CreateGrant(ctx, &kms.CreateGrantInput{
 				KeyId: key, GranteePrincipal: aws.String(rootOf(stranger)), RetiringPrincipal: retiring, Operations: []types.GrantOperation{"Encrypt"}}))(t).GrantId
 		}
 		make(nil)

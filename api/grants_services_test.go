@@ -6,6 +6,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestServiceGrants: a service uses a key by its grant for the resource that the grant names, and for no other, and may retire the grant.
@@ -42,8 +44,8 @@ func TestServiceGrants(t *testing.T) {
 		t.Error("a grant to a service that does not exist")
 	}
 	same := func(*kms.CreateGrantInput) {}
-	grant := must(c.CreateGrant(ctx, in(same)))(t)
-	if again := must(c.CreateGrant(ctx, in(same)))(t); *again.GrantId != *grant.GrantId {
+	grant := testutil.Must(c.CreateGrant(ctx, in(same)))(t)
+	if again := testutil.Must(c.CreateGrant(ctx, in(same)))(t); *again.GrantId != *grant.GrantId {
 		t.Error("the same named grant was made twice")
 	}
 	describe := func(c *kms.Client) error {
@@ -66,14 +68,14 @@ func TestServiceGrants(t *testing.T) {
 	} {
 		wantFailure(t, what, err, "AccessDeniedException…")
 	}
-	list := must(c.ListGrants(ctx, &kms.ListGrantsInput{KeyId: key, GranteeServicePrincipal: aws.String(name)}))(t).Grants
+	list := testutil.Must(c.ListGrants(ctx, &kms.ListGrantsInput{KeyId: key, GranteeServicePrincipal: aws.String(name)}))(t).Grants
 	if len(list) != 1 || aws.ToString(list[0].GranteeServicePrincipal) != name || list[0].GranteePrincipal != nil ||
 		aws.ToString(list[0].RetiringServicePrincipal) != name || aws.ToString(list[0].Constraints.SourceArn) != table || len(list[0].Constraints.EncryptionContextSubset) != 1 {
 		t.Errorf("listed %+v", list)
 	}
 	_, err = c.ListRetirableGrants(ctx, &kms.ListRetirableGrantsInput{RetiringServicePrincipal: aws.String(name)})
 	wantFailure(t, "a user lists a service's grants", err, "ValidationException…")
-	must(ssm.kms.RetireGrant(ctx, &kms.RetireGrantInput{KeyId: key, GrantId: grant.GrantId}))(t)
+	testutil.Must(ssm.kms.RetireGrant(ctx, &kms.RetireGrantInput{KeyId: key, GrantId: grant.GrantId}))(t)
 	wantFailure(t, "after the end of the grant", describe(here), "AccessDeniedException…")
 }
 

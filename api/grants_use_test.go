@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 type pairs = map[string]string
@@ -32,17 +33,17 @@ func TestGrantLetsInAtOnce(t *testing.T) {
 		_, err = l.as(stranger).Encrypt(ctx, &kms.EncryptInput{KeyId: key, Plaintext: []byte("hello"), GrantTokens: []string{*g.GrantToken}})
 		wantFailure(t, "somebody else with its token", err, denied(stranger, "Encrypt")+hidden)
 		if round == 0 {
-			must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: g.GrantId}))(t)
+			testutil.Must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: g.GrantId}))(t)
 		} else {
-			must(l.as(owner).RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: g.GrantToken}))(t)
+			testutil.Must(l.as(owner).RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: g.GrantToken}))(t)
 		}
 		_, err = l.as(partner).Encrypt(ctx, &kms.EncryptInput{KeyId: key, Plaintext: []byte("hello"), GrantTokens: []string{*g.GrantToken}})
 		wantFailure(t, "with the token of a grant that is gone", err, denied(partner, "Encrypt")+hidden)
 	}
 	two := []string{*l.grant(key, nil, types.GrantOperationEncrypt).GrantId, *l.grant(key, nil, types.GrantOperationEncrypt).GrantId}
-	must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: &two[0]}))(t)
+	testutil.Must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: key, GrantId: &two[0]}))(t)
 	wantFailure(t, "one of two is left", encrypt(), "")
-	must(l.as(owner).PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: key, Policy: aws.String(`{"Version":"2012-10-17","Statement":[
+	testutil.Must(l.as(owner).PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: key, Policy: aws.String(`{"Version":"2012-10-17","Statement":[
 		{"Effect":"Allow","Principal":{"AWS":"` + rootOf(owner) + `"},"Action":"kms:*","Resource":"*"},
 		{"Effect":"Deny","Principal":{"AWS":"` + partner + `"},"Action":"kms:Encrypt","Resource":"*"}]}`)}))(t)
 	wantFailure(t, "against a Deny", encrypt(), denied(partner, "Encrypt")+hidden)
@@ -77,12 +78,12 @@ func TestGrantConstraints(t *testing.T) {
 			key *string
 			ok  bool
 		}{{subset, c.subset}, {equals, c.equally}} {
-			blob := must(l.as(owner).Encrypt(ctx, &kms.EncryptInput{KeyId: k.key, Plaintext: []byte("x"), EncryptionContext: c.context}))(t).CiphertextBlob
+			blob := testutil.Must(l.as(owner).Encrypt(ctx, &kms.EncryptInput{KeyId: k.key, Plaintext: []byte("x"), EncryptionContext: c.context}))(t).CiphertextBlob
 			_, encrypt := l.as(partner).Encrypt(ctx, &kms.EncryptInput{KeyId: k.key, Plaintext: []byte("x"), EncryptionContext: c.context})
 			_, decrypt := l.as(partner).Decrypt(ctx, &kms.DecryptInput{CiphertextBlob: blob, EncryptionContext: c.context})
-			mine := must(l.as(partner).CreateKey(ctx, &kms.CreateKeyInput{}))(t).KeyMetadata.KeyId
+			mine := testutil.Must(l.as(partner).CreateKey(ctx, &kms.CreateKeyInput{}))(t).KeyMetadata.KeyId
 			_, from := l.as(partner).ReEncrypt(ctx, &kms.ReEncryptInput{CiphertextBlob: blob, SourceEncryptionContext: c.context, DestinationKeyId: mine})
-			own := must(l.as(partner).Encrypt(ctx, &kms.EncryptInput{KeyId: mine, Plaintext: []byte("x")}))(t).CiphertextBlob
+			own := testutil.Must(l.as(partner).Encrypt(ctx, &kms.EncryptInput{KeyId: mine, Plaintext: []byte("x")}))(t).CiphertextBlob
 			_, to := l.as(partner).ReEncrypt(ctx, &kms.ReEncryptInput{CiphertextBlob: own, DestinationEncryptionContext: c.context, DestinationKeyId: k.key})
 			for op, err := range map[string]error{"Encrypt": encrypt, "Decrypt": decrypt, "ReEncryptFrom": from, "ReEncryptTo": to} {
 				if ok := err == nil; ok != k.ok || !ok && !strings.HasPrefix(failure(err), "AccessDeniedException") {
@@ -142,7 +143,7 @@ func TestRevocationOvertakesAWrite(t *testing.T) {
 		KeyId: key, GranteePrincipal: aws.String(rootOf(stranger)), Operations: []types.GrantOperation{types.GrantOperationDecrypt},
 	})
 	wantFailure(t, "CreateGrant by a grant that goes", err, denied(partner, "CreateGrant")+hidden)
-	if grants := must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key}))(t).Grants; len(grants) != 0 {
+	if grants := testutil.Must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: key}))(t).Grants; len(grants) != 0 {
 		t.Errorf("%d grants are left", len(grants))
 	}
 }

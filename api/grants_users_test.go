@@ -9,6 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // grantUser makes a user of an account, with an inline identity policy if it is not empty, and a client for it. The name is its access
@@ -90,7 +91,7 @@ func TestGrantsOfUsers(t *testing.T) {
 	}
 	list := func() types.GrantListEntry {
 		t.Helper()
-		page := must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: mine, GrantId: g.GrantId}))(t)
+		page := testutil.Must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: mine, GrantId: g.GrantId}))(t)
 		if len(page.Grants) != 1 {
 			t.Fatalf("%d grants", len(page.Grants))
 		}
@@ -100,7 +101,7 @@ func TestGrantsOfUsers(t *testing.T) {
 		t.Errorf("shown as %s and %s", *e.GranteePrincipal, *e.RetiringPrincipal)
 	}
 	found := func(name string) int {
-		return len(must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: mine, GranteePrincipal: aws.String(name)}))(t).Grants)
+		return len(testutil.Must(l.as(owner).ListGrants(ctx, &kms.ListGrantsInput{KeyId: mine, GranteePrincipal: aws.String(name)}))(t).Grants)
 	}
 	if found(ann) != 1 {
 		t.Error("the grant is not found by its grantee")
@@ -123,14 +124,14 @@ func TestGrantsOfUsers(t *testing.T) {
 	if err == nil {
 		t.Error("a namesake retires the grant")
 	}
-	must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: mine, GrantId: g.GrantId}))(t)
+	testutil.Must(l.as(owner).RevokeGrant(ctx, &kms.RevokeGrantInput{KeyId: mine, GrantId: g.GrantId}))(t)
 
 	// The user that is there now gets its own, and may retire it.
 	own := l.grant(mine, to(ann), types.GrantOperationEncrypt)
 	if !encrypts(again, mine) {
 		t.Error("a grant for the new user does nothing")
 	}
-	must(again.RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: own.GrantToken}))(t)
+	testutil.Must(again.RetireGrant(ctx, &kms.RetireGrantInput{GrantToken: own.GrantToken}))(t)
 	if encrypts(again, mine) {
 		t.Error("a retired grant lets in")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/trentkms/trent/api/facts"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 )
 
@@ -18,7 +19,7 @@ import (
 func TestGuardrails(t *testing.T) {
 	l := newGrantLab(t)
 	ctx, service := t.Context(), l.newService("autoscaling")
-	role := must(l.root(owner).iam.CreateServiceLinkedRole(ctx, &iam.CreateServiceLinkedRoleInput{AWSServiceName: aws.String("autoscaling.amazonaws.com")}))(t).Role
+	role := testutil.Must(l.root(owner).iam.CreateServiceLinkedRole(ctx, &iam.CreateServiceLinkedRoleInput{AWSServiceName: aws.String("autoscaling.amazonaws.com")}))(t).Role
 	shared := keyPolicy(rootStatement, named(*role.Arn, "kms:*"), named(rootOf(partner), "kms:*"), `{"Effect":"Allow","Principal":{"Service":"autoscaling.amazonaws.com"},"Action":"kms:*","Resource":"*"}`)
 	key := l.keyWith(shared)
 	key2 := l.key()
@@ -38,7 +39,7 @@ func TestGuardrails(t *testing.T) {
 	st := l.service.State()
 	for name, limited := range map[string]bool{*role.RoleName: false, "other": true} {
 		session := &region.Caller{Kind: region.PrincipalRoleSession, Account: owner, Standing: &region.Standing{Identity: st.IdentityNamed(owner, fsm.IdentityRole, name)}}
-		if rails := must(new(facts.Guardrails).Of(st, session))(t); (len(rails) > 0) != limited {
+		if rails := testutil.Must(new(facts.Guardrails).Of(st, session))(t); (len(rails) > 0) != limited {
 			t.Errorf("a session of the role %s has %d guard rails", name, len(rails))
 		}
 	}
@@ -54,7 +55,7 @@ func TestGuardrails(t *testing.T) {
 	_, err := l.as(owner).DisableKey(ctx, &kms.DisableKeyInput{KeyId: key2})
 	wantFailure(t, "a change under way", err, "AccessDeniedException: User: "+rootOf(owner)+" is not authorized to perform: kms:DisableKey on resource: "+*key2+refused)
 
-	out := must(l.root(owner).iam.SimulatePrincipalPolicy(ctx, &iam.SimulatePrincipalPolicyInput{
+	out := testutil.Must(l.root(owner).iam.SimulatePrincipalPolicy(ctx, &iam.SimulatePrincipalPolicyInput{
 		PolicySourceArn: aws.String(userARN("u")), ActionNames: []string{"kms:Encrypt", "kms:Decrypt"}, ResourceArns: []string{*key},
 	}))(t).EvaluationResults
 	for i, allowed := range []bool{false, true} {

@@ -10,6 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 const (
@@ -25,8 +27,8 @@ func mayNot(arn string, key *string, why string) string {
 
 func userARN(name string) string { return "arn:aws:iam::" + owner + ":user/" + name }
 
-// TestConsequencesEV11: what follows from identity and key policies together.
-func TestConsequencesEV11(t *testing.T) {
+// TestConsequences: what follows from identity and key policies together.
+func TestConsequences(t *testing.T) {
 	l := newGrantLab(t)
 	key := l.key()
 	full := l.newUser(owner, "full", allKMS)
@@ -61,10 +63,10 @@ func TestConsequencesEV11(t *testing.T) {
 func TestRevocationIsImmediate(t *testing.T) {
 	l := newGrantLab(t)
 	ctx, admin, key := t.Context(), l.root(owner).iam, l.key()
-	policy := must(admin.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("use"), PolicyDocument: aws.String(allKMS)}))(t).Policy.Arn
+	policy := testutil.Must(admin.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("use"), PolicyDocument: aws.String(allKMS)}))(t).Policy.Arn
 	u := l.newUser(owner, "u", "")
 	name := aws.String("u")
-	group := must(admin.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("g")}))(t).Group.GroupName
+	group := testutil.Must(admin.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("g")}))(t).Group.GroupName
 	denial := mayNot(userARN("u"), key, noIdentity)
 	for what, c := range map[string]struct{ give, take func() error }{
 		"attached policy": {
@@ -112,20 +114,20 @@ func TestRevocationIsImmediate(t *testing.T) {
 			wantEncrypt(t, what+" taken", u, key, denial)
 		}
 	}
-	must(admin.AttachUserPolicy(ctx, &iam.AttachUserPolicyInput{UserName: name, PolicyArn: aws.String("arn:aws:iam::aws:policy/AdministratorAccess")}))(t)
+	testutil.Must(admin.AttachUserPolicy(ctx, &iam.AttachUserPolicyInput{UserName: name, PolicyArn: aws.String("arn:aws:iam::aws:policy/AdministratorAccess")}))(t)
 	wantEncrypt(t, "built-in policy", u, key, "")
-	must(admin.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: name, PermissionsBoundary: aws.String("arn:aws:iam::aws:policy/AWSKeyManagementServicePowerUser")}))(t)
+	testutil.Must(admin.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: name, PermissionsBoundary: aws.String("arn:aws:iam::aws:policy/AWSKeyManagementServicePowerUser")}))(t)
 	wantEncrypt(t, "boundary", u, key, mayNot(userARN("u"), key, " because no permissions boundary allows the kms:Encrypt action"))
-	must(admin.DeleteUserPermissionsBoundary(ctx, &iam.DeleteUserPermissionsBoundaryInput{UserName: name}))(t)
+	testutil.Must(admin.DeleteUserPermissionsBoundary(ctx, &iam.DeleteUserPermissionsBoundaryInput{UserName: name}))(t)
 	wantEncrypt(t, "no boundary", u, key, "")
 
 	for range 2 {
-		must(admin.UpdateAccessKey(ctx, &iam.UpdateAccessKeyInput{UserName: name, AccessKeyId: &u.id, Status: iamtypes.StatusTypeInactive}))(t)
+		testutil.Must(admin.UpdateAccessKey(ctx, &iam.UpdateAccessKeyInput{UserName: name, AccessKeyId: &u.id, Status: iamtypes.StatusTypeInactive}))(t)
 		wantEncrypt(t, "inactive access key", u, key, "UnrecognizedClientException: The security token included in the request is invalid.")
-		must(admin.UpdateAccessKey(ctx, &iam.UpdateAccessKeyInput{UserName: name, AccessKeyId: &u.id, Status: iamtypes.StatusTypeActive}))(t)
+		testutil.Must(admin.UpdateAccessKey(ctx, &iam.UpdateAccessKeyInput{UserName: name, AccessKeyId: &u.id, Status: iamtypes.StatusTypeActive}))(t)
 		wantEncrypt(t, "active access key", u, key, "")
 	}
-	must(admin.DeleteAccessKey(ctx, &iam.DeleteAccessKeyInput{UserName: name, AccessKeyId: &u.id}))(t)
+	testutil.Must(admin.DeleteAccessKey(ctx, &iam.DeleteAccessKeyInput{UserName: name, AccessKeyId: &u.id}))(t)
 	wantEncrypt(t, "deleted access key", u, key, "UnrecognizedClientException: The security token included in the request is invalid.")
 }
 
@@ -133,15 +135,15 @@ func TestRevocationIsImmediate(t *testing.T) {
 func TestManagedPolicyVersions(t *testing.T) {
 	l := newGrantLab(t)
 	ctx, admin, key := t.Context(), l.root(owner).iam, l.key()
-	policy := must(admin.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("use"), PolicyDocument: aws.String(allKMS)}))(t).Policy.Arn
+	policy := testutil.Must(admin.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("use"), PolicyDocument: aws.String(allKMS)}))(t).Policy.Arn
 	u := l.newUser(owner, "u", "")
-	must(admin.AttachUserPolicy(ctx, &iam.AttachUserPolicyInput{UserName: aws.String("u"), PolicyArn: policy}))(t)
+	testutil.Must(admin.AttachUserPolicy(ctx, &iam.AttachUserPolicyInput{UserName: aws.String("u"), PolicyArn: policy}))(t)
 	wantEncrypt(t, "v1", u, key, "")
-	must(admin.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: policy, PolicyDocument: aws.String(statement("Deny", "kms:*", "*"))}))(t)
+	testutil.Must(admin.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: policy, PolicyDocument: aws.String(statement("Deny", "kms:*", "*"))}))(t)
 	wantEncrypt(t, "v1 is still in force", u, key, "")
-	must(admin.SetDefaultPolicyVersion(ctx, &iam.SetDefaultPolicyVersionInput{PolicyArn: policy, VersionId: aws.String("v2")}))(t)
+	testutil.Must(admin.SetDefaultPolicyVersion(ctx, &iam.SetDefaultPolicyVersionInput{PolicyArn: policy, VersionId: aws.String("v2")}))(t)
 	wantEncrypt(t, "v2", u, key, mayNot(userARN("u"), key, " with an explicit deny in an identity-based policy"))
-	must(admin.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: policy, PolicyDocument: aws.String(allKMS), SetAsDefault: true}))(t)
+	testutil.Must(admin.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: policy, PolicyDocument: aws.String(allKMS), SetAsDefault: true}))(t)
 	wantEncrypt(t, "v3", u, key, "")
 }
 
@@ -153,7 +155,7 @@ func TestSessions(t *testing.T) {
 	role := l.newRole(owner, "app", rootOf(owner), allKMS)
 	in := &sts.AssumeRoleInput{RoleArn: &role}
 	s := l.newSession(u, in)
-	me := must(s.sts.GetCallerIdentity(ctx, nil))(t)
+	me := testutil.Must(s.sts.GetCallerIdentity(ctx, nil))(t)
 	if *me.Arn != "arn:aws:sts::"+owner+":assumed-role/app/s1" || *me.Account != owner {
 		t.Errorf("the session is %s of %s", *me.Arn, *me.Account)
 	}
@@ -161,7 +163,7 @@ func TestSessions(t *testing.T) {
 	narrow := l.newSession(u, &sts.AssumeRoleInput{RoleArn: &role, Policy: aws.String(statement("Allow", "kms:DescribeKey", "*"))})
 	wantEncrypt(t, "session policy", narrow, key, mayNot(*me.Arn, key, " because no session policy allows the kms:Encrypt action"))
 	chained := l.newRole(owner, "next", role, allKMS)
-	must(admin.PutRolePolicy(ctx, &iam.PutRolePolicyInput{RoleName: aws.String("app"), PolicyName: aws.String("q"), PolicyDocument: aws.String(statement("Allow", "sts:AssumeRole", "*"))}))(t)
+	testutil.Must(admin.PutRolePolicy(ctx, &iam.PutRolePolicyInput{RoleName: aws.String("app"), PolicyName: aws.String("q"), PolicyDocument: aws.String(statement("Allow", "sts:AssumeRole", "*"))}))(t)
 	next := l.newSession(s, &sts.AssumeRoleInput{RoleArn: &chained})
 	wantEncrypt(t, "session of a session", next, key, "")
 
@@ -172,12 +174,12 @@ func TestSessions(t *testing.T) {
 	wantEncrypt(t, "another secret", l.login(s.id, next.secret, s.token), key,
 		"InvalidSignatureException: The request signature we calculated does not match the signature you provided. Check your AWS Secret Access Key and signing method. Consult the service documentation for details.")
 
-	must(admin.DeleteRolePolicy(ctx, &iam.DeleteRolePolicyInput{RoleName: aws.String("app"), PolicyName: aws.String("p")}))(t)
+	testutil.Must(admin.DeleteRolePolicy(ctx, &iam.DeleteRolePolicyInput{RoleName: aws.String("app"), PolicyName: aws.String("p")}))(t)
 	wantEncrypt(t, "role without the policy", s, key, mayNot(*me.Arn, key, noIdentity))
-	must(admin.PutRolePolicy(ctx, &iam.PutRolePolicyInput{RoleName: aws.String("app"), PolicyName: aws.String("p"), PolicyDocument: aws.String(allKMS)}))(t)
+	testutil.Must(admin.PutRolePolicy(ctx, &iam.PutRolePolicyInput{RoleName: aws.String("app"), PolicyName: aws.String("p"), PolicyDocument: aws.String(allKMS)}))(t)
 	wantEncrypt(t, "role with the policy", s, key, "")
 
-	must(admin.UpdateAccessKey(ctx, &iam.UpdateAccessKeyInput{UserName: aws.String("u"), AccessKeyId: &u.id, Status: iamtypes.StatusTypeInactive}))(t)
+	testutil.Must(admin.UpdateAccessKey(ctx, &iam.UpdateAccessKeyInput{UserName: aws.String("u"), AccessKeyId: &u.id, Status: iamtypes.StatusTypeInactive}))(t)
 	wantEncrypt(t, "the first access key is inactive", s, key, unknown)
 	wantEncrypt(t, "the first access key is inactive, chained", next, key, unknown)
 
@@ -196,21 +198,21 @@ func TestDeletedRole(t *testing.T) {
 	l.putPolicy(key, keyPolicy(rootStatement, named(role, "kms:Encrypt"), named(userARN("u"), "kms:Encrypt")))
 	s := l.newSession(u, &sts.AssumeRoleInput{RoleArn: &role})
 	wantEncrypt(t, "role", s, key, "")
-	must(admin.DeleteRole(ctx, &iam.DeleteRoleInput{RoleName: aws.String("app")}))(t)
+	testutil.Must(admin.DeleteRole(ctx, &iam.DeleteRoleInput{RoleName: aws.String("app")}))(t)
 	wantEncrypt(t, "deleted role", s, key, "UnrecognizedClientException: The security token included in the request is invalid.")
-	id := must(admin.GetUser(ctx, &iam.GetUserInput{UserName: aws.String("u")}))(t).User.UserId
+	id := testutil.Must(admin.GetUser(ctx, &iam.GetUserInput{UserName: aws.String("u")}))(t).User.UserId
 	l.newRole(owner, "app", rootOf(owner), "")
 	namesake := l.newSession(u, &sts.AssumeRoleInput{RoleArn: &role})
 	wantEncrypt(t, "namesake", namesake, key, mayNot("arn:aws:sts::"+owner+":assumed-role/app/s1", key, noIdentity))
 
-	shown := *must(l.root(owner).kms.GetKeyPolicy(ctx, &kms.GetKeyPolicyInput{KeyId: key}))(t).Policy
+	shown := *testutil.Must(l.root(owner).kms.GetKeyPolicy(ctx, &kms.GetKeyPolicyInput{KeyId: key}))(t).Policy
 	if !contains(shown, "AROA") || !contains(shown, userARN("u")) || contains(shown, "role/app") {
 		t.Errorf("the policy shows %s, want the id of the deleted role and the ARN of %s", shown, *id)
 	}
 	_, err := l.root(owner).kms.PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: key, Policy: &shown})
 	wantFailure(t, "a policy with an orphaned id", err, "MalformedPolicyDocumentException: Policy contains a statement with one or more invalid principals.")
-	must(admin.UpdateUser(ctx, &iam.UpdateUserInput{UserName: aws.String("u"), NewUserName: aws.String("v")}))(t)
-	if shown := *must(l.root(owner).kms.GetKeyPolicy(ctx, &kms.GetKeyPolicyInput{KeyId: key}))(t).Policy; !contains(shown, userARN("v")) {
+	testutil.Must(admin.UpdateUser(ctx, &iam.UpdateUserInput{UserName: aws.String("u"), NewUserName: aws.String("v")}))(t)
+	if shown := *testutil.Must(l.root(owner).kms.GetKeyPolicy(ctx, &kms.GetKeyPolicyInput{KeyId: key}))(t).Policy; !contains(shown, userARN("v")) {
 		t.Errorf("the policy shows %s after a renaming", shown)
 	}
 	wantEncrypt(t, "renamed user", u, key, "")

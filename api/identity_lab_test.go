@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // login is somebody's credentials on a lab's node, with a client for each service. No client retries.
@@ -53,16 +53,16 @@ func (l *grantLab) root(account string) *login {
 func (l *grantLab) newUser(account, name, policy string) *login {
 	l.t.Helper()
 	admin := l.root(account).iam
-	must(admin.CreateUser(l.t.Context(), &iam.CreateUserInput{UserName: &name}))(l.t)
+	testutil.Must(admin.CreateUser(l.t.Context(), &iam.CreateUserInput{UserName: &name}))(l.t)
 	l.putUserPolicy(account, name, policy)
-	k := must(admin.CreateAccessKey(l.t.Context(), &iam.CreateAccessKeyInput{UserName: &name}))(l.t).AccessKey
+	k := testutil.Must(admin.CreateAccessKey(l.t.Context(), &iam.CreateAccessKeyInput{UserName: &name}))(l.t).AccessKey
 	return l.login(*k.AccessKeyId, *k.SecretAccessKey, "")
 }
 
 func (l *grantLab) putUserPolicy(account, name, policy string) {
 	l.t.Helper()
 	if policy != "" {
-		must(l.root(account).iam.PutUserPolicy(l.t.Context(), &iam.PutUserPolicyInput{
+		testutil.Must(l.root(account).iam.PutUserPolicy(l.t.Context(), &iam.PutUserPolicyInput{
 			UserName: &name, PolicyName: aws.String("p"), PolicyDocument: &policy,
 		}))(l.t)
 	}
@@ -73,9 +73,9 @@ func (l *grantLab) newRole(account, name, principal, policy string) string {
 	l.t.Helper()
 	admin := l.root(account).iam
 	trust := statement("Allow", "sts:AssumeRole", "", `"Principal":{"AWS":"`+principal+`"}`)
-	r := must(admin.CreateRole(l.t.Context(), &iam.CreateRoleInput{RoleName: &name, AssumeRolePolicyDocument: &trust}))(l.t).Role
+	r := testutil.Must(admin.CreateRole(l.t.Context(), &iam.CreateRoleInput{RoleName: &name, AssumeRolePolicyDocument: &trust}))(l.t).Role
 	if policy != "" {
-		must(admin.PutRolePolicy(l.t.Context(), &iam.PutRolePolicyInput{RoleName: &name, PolicyName: aws.String("p"), PolicyDocument: &policy}))(l.t)
+		testutil.Must(admin.PutRolePolicy(l.t.Context(), &iam.PutRolePolicyInput{RoleName: &name, PolicyName: aws.String("p"), PolicyDocument: &policy}))(l.t)
 	}
 	return *r.Arn
 }
@@ -86,7 +86,7 @@ func (l *grantLab) newSession(who *login, in *sts.AssumeRoleInput) *login {
 	if in.RoleSessionName == nil {
 		in.RoleSessionName = aws.String("s1")
 	}
-	c := must(who.sts.AssumeRole(l.t.Context(), in))(l.t).Credentials
+	c := testutil.Must(who.sts.AssumeRole(l.t.Context(), in))(l.t).Credentials
 	return l.login(*c.AccessKeyId, *c.SecretAccessKey, *c.SessionToken)
 }
 
@@ -130,7 +130,7 @@ func named(principal, action string) string {
 // putPolicy replaces a key's policy, past the lockout check.
 func (l *grantLab) putPolicy(key *string, policy string) {
 	l.t.Helper()
-	must(l.root(owner).kms.PutKeyPolicy(l.t.Context(), &kms.PutKeyPolicyInput{KeyId: key, Policy: &policy, BypassPolicyLockoutSafetyCheck: true}))(l.t)
+	testutil.Must(l.root(owner).kms.PutKeyPolicy(l.t.Context(), &kms.PutKeyPolicyInput{KeyId: key, Policy: &policy, BypassPolicyLockoutSafetyCheck: true}))(l.t)
 }
 
 // keyWith makes a key of the owner with a policy, past the lockout check.
@@ -181,8 +181,6 @@ func (l *grantLab) raw(who *login, service string, at time.Time, target, body st
 	return resp.Status + "\n" + string(b)
 }
 
-func errOf(text string) error { return errors.New(text) }
-
 func now() time.Time { return time.Now() }
 
 // sameInvocation makes calls look like attempts of one.
@@ -200,12 +198,12 @@ func sameInvocation(attempt string) func(*middleware.Stack) error {
 // sendSigned sends a call of STS whose parameters are in the URL, signed by the owner's root user.
 func (l *grantLab) sendSigned(method, uri string) (status int, body string) {
 	l.t.Helper()
-	r := must(http.NewRequestWithContext(l.t.Context(), method, l.url+uri, nil))(l.t)
-	signer := must(sigv4.NewSigner(sigv4.Credentials{AccessKeyID: "AKIA" + owner, SecretAccessKey: secretOf(owner).Bytes()}, "us-east-1", "sts"))(l.t)
+	r := testutil.Must(http.NewRequestWithContext(l.t.Context(), method, l.url+uri, nil))(l.t)
+	signer := testutil.Must(sigv4.NewSigner(sigv4.Credentials{AccessKeyID: "AKIA" + owner, SecretAccessKey: secretOf(owner).Bytes()}, "us-east-1", "sts"))(l.t)
 	if err := signer.Sign(r, sha256.Sum256(nil), time.Now()); err != nil {
 		l.t.Fatal(err)
 	}
-	a := must(http.DefaultClient.Do(r))(l.t)
+	a := testutil.Must(http.DefaultClient.Do(r))(l.t)
 	defer func() { _ = a.Body.Close() }()
-	return a.StatusCode, string(must(io.ReadAll(a.Body))(l.t))
+	return a.StatusCode, string(testutil.Must(io.ReadAll(a.Body))(l.t))
 }

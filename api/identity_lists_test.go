@@ -11,6 +11,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	iamtypes "github.com/aws/aws-sdk-go-v2/service/iam/types"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // ask calls an operation of IAM as the owner's root user, with parameters in the form of a query, and returns the answer.
@@ -51,35 +53,35 @@ func TestIdentityLists(t *testing.T) {
 	var policies []*string
 	for _, name := range []string{"/x/p1", "/x/y/p2", "/p3"} {
 		at := strings.LastIndex(name, "/") + 1
-		policies = append(policies, must(c.CreatePolicy(ctx, &iam.CreatePolicyInput{
+		policies = append(policies, testutil.Must(c.CreatePolicy(ctx, &iam.CreatePolicyInput{
 			PolicyName: aws.String(name[at:]), Path: aws.String(name[:at]), PolicyDocument: aws.String(emptyPolicy), Tags: tags,
 		}))(t).Policy.Arn)
 	}
 	for _, name := range []string{"/a/ann", "/a/b/bea", "/cid"} {
 		at := strings.LastIndex(name, "/") + 1
-		must(c.CreateUser(ctx, &iam.CreateUserInput{UserName: aws.String(name[at:]), Path: aws.String(name[:at]), Tags: tags}))(t)
-		must(c.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("g" + name[at:]), Path: aws.String(name[:at])}))(t)
-		must(c.CreateRole(ctx, &iam.CreateRoleInput{RoleName: aws.String("r" + name[at:]), Path: aws.String(name[:at]), Tags: tags,
+		testutil.Must(c.CreateUser(ctx, &iam.CreateUserInput{UserName: aws.String(name[at:]), Path: aws.String(name[:at]), Tags: tags}))(t)
+		testutil.Must(c.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("g" + name[at:]), Path: aws.String(name[:at])}))(t)
+		testutil.Must(c.CreateRole(ctx, &iam.CreateRoleInput{RoleName: aws.String("r" + name[at:]), Path: aws.String(name[:at]), Tags: tags,
 			AssumeRolePolicyDocument: aws.String(statement("Allow", "sts:AssumeRole", "", `"Principal":{"AWS":"`+rootOf(owner)+`"}`))}))(t)
 	}
 	ann, gann, rann := aws.String("ann"), aws.String("gann"), aws.String("rann")
 	for _, arn := range []*string{policies[0], policies[1], aws.String(viewer)} {
-		must(c.AttachUserPolicy(ctx, &iam.AttachUserPolicyInput{UserName: ann, PolicyArn: arn}))(t)
+		testutil.Must(c.AttachUserPolicy(ctx, &iam.AttachUserPolicyInput{UserName: ann, PolicyArn: arn}))(t)
 	}
-	must(c.AttachGroupPolicy(ctx, &iam.AttachGroupPolicyInput{GroupName: gann, PolicyArn: policies[0]}))(t)
-	must(c.AttachRolePolicy(ctx, &iam.AttachRolePolicyInput{RoleName: rann, PolicyArn: policies[0]}))(t)
-	must(c.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: aws.String("bea"), PermissionsBoundary: policies[0]}))(t)
-	must(c.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: ann, PermissionsBoundary: policies[2]}))(t)
-	must(c.PutRolePermissionsBoundary(ctx, &iam.PutRolePermissionsBoundaryInput{RoleName: rann, PermissionsBoundary: aws.String(admin)}))(t)
+	testutil.Must(c.AttachGroupPolicy(ctx, &iam.AttachGroupPolicyInput{GroupName: gann, PolicyArn: policies[0]}))(t)
+	testutil.Must(c.AttachRolePolicy(ctx, &iam.AttachRolePolicyInput{RoleName: rann, PolicyArn: policies[0]}))(t)
+	testutil.Must(c.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: aws.String("bea"), PermissionsBoundary: policies[0]}))(t)
+	testutil.Must(c.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: ann, PermissionsBoundary: policies[2]}))(t)
+	testutil.Must(c.PutRolePermissionsBoundary(ctx, &iam.PutRolePermissionsBoundaryInput{RoleName: rann, PermissionsBoundary: aws.String(admin)}))(t)
 	for _, user := range []string{"cid", "ann"} {
-		must(c.AddUserToGroup(ctx, &iam.AddUserToGroupInput{GroupName: gann, UserName: &user}))(t)
+		testutil.Must(c.AddUserToGroup(ctx, &iam.AddUserToGroupInput{GroupName: gann, UserName: &user}))(t)
 	}
-	must(c.AddUserToGroup(ctx, &iam.AddUserToGroupInput{GroupName: aws.String("gcid"), UserName: ann}))(t)
+	testutil.Must(c.AddUserToGroup(ctx, &iam.AddUserToGroupInput{GroupName: aws.String("gcid"), UserName: ann}))(t)
 	for _, name := range []string{"two", "one", "three"} {
-		must(c.PutUserPolicy(ctx, &iam.PutUserPolicyInput{UserName: ann, PolicyName: &name, PolicyDocument: aws.String(emptyPolicy)}))(t)
+		testutil.Must(c.PutUserPolicy(ctx, &iam.PutUserPolicyInput{UserName: ann, PolicyName: &name, PolicyDocument: aws.String(emptyPolicy)}))(t)
 	}
 	for range 2 {
-		must(c.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: policies[0], PolicyDocument: aws.String(emptyPolicy)}))(t)
+		testutil.Must(c.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: policies[0], PolicyDocument: aws.String(emptyPolicy)}))(t)
 	}
 
 	everybody := ""

@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	ststypes "github.com/aws/aws-sdk-go-v2/service/sts/types"
 
 	"github.com/trentkms/trent/api"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 const emptyPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"kms:ListKeys","Resource":"*"}]}`
@@ -25,7 +27,7 @@ func text[T any](_ T, err error) string { return failure(err) }
 func TestUsers(t *testing.T) {
 	l := newGrantLab(t)
 	ctx, c := t.Context(), l.root(owner).iam
-	u := must(c.CreateUser(ctx, &iam.CreateUserInput{
+	u := testutil.Must(c.CreateUser(ctx, &iam.CreateUserInput{
 		UserName: aws.String("Ann"), Path: aws.String("/a/b/"), Tags: []iamtypes.Tag{{Key: aws.String("team"), Value: aws.String("x = y")}},
 	}))(t).User
 	if *u.Arn != "arn:aws:iam::"+owner+":user/a/b/Ann" || !strings.HasPrefix(*u.UserId, "AIDA") || len(*u.UserId) != 21 || *u.Tags[0].Value != "x = y" {
@@ -55,29 +57,29 @@ func TestUsers(t *testing.T) {
 			t.Errorf("%s\ngot  %s\nwant %s", c.what, c.got, c.want)
 		}
 	}
-	must(c.UpdateUser(ctx, &iam.UpdateUserInput{UserName: aws.String("ann"), NewUserName: aws.String("Bea"), NewPath: aws.String("/")}))(t)
-	must(c.TagUser(ctx, &iam.TagUserInput{UserName: aws.String("Bea"), Tags: []iamtypes.Tag{{Key: aws.String("TEAM"), Value: aws.String("y")}, {Key: aws.String("other"), Value: aws.String("")}}}))(t)
-	must(c.UntagUser(ctx, &iam.UntagUserInput{UserName: aws.String("Bea"), TagKeys: []string{"other", "none"}}))(t)
-	must(c.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: aws.String("Bea"), PermissionsBoundary: aws.String("arn:aws:iam::aws:policy/AdministratorAccess")}))(t)
-	got := must(c.GetUser(ctx, &iam.GetUserInput{UserName: aws.String("Bea")}))(t).User
+	testutil.Must(c.UpdateUser(ctx, &iam.UpdateUserInput{UserName: aws.String("ann"), NewUserName: aws.String("Bea"), NewPath: aws.String("/")}))(t)
+	testutil.Must(c.TagUser(ctx, &iam.TagUserInput{UserName: aws.String("Bea"), Tags: []iamtypes.Tag{{Key: aws.String("TEAM"), Value: aws.String("y")}, {Key: aws.String("other"), Value: aws.String("")}}}))(t)
+	testutil.Must(c.UntagUser(ctx, &iam.UntagUserInput{UserName: aws.String("Bea"), TagKeys: []string{"other", "none"}}))(t)
+	testutil.Must(c.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: aws.String("Bea"), PermissionsBoundary: aws.String("arn:aws:iam::aws:policy/AdministratorAccess")}))(t)
+	got := testutil.Must(c.GetUser(ctx, &iam.GetUserInput{UserName: aws.String("Bea")}))(t).User
 	if *got.UserId != *u.UserId || *got.Path != "/" || len(got.Tags) != 1 || *got.Tags[0].Value != "y" || *got.PermissionsBoundary.PermissionsBoundaryArn != "arn:aws:iam::aws:policy/AdministratorAccess" {
 		t.Errorf("user %+v", got)
 	}
-	must(c.PutUserPolicy(ctx, &iam.PutUserPolicyInput{UserName: aws.String("Bea"), PolicyName: aws.String("p"), PolicyDocument: aws.String(emptyPolicy)}))(t)
-	if p := must(c.GetUserPolicy(ctx, &iam.GetUserPolicyInput{UserName: aws.String("Bea"), PolicyName: aws.String("p")}))(t); !strings.HasPrefix(*p.PolicyDocument, "%7B%22Version%22%3A%222012-10-17%22") {
+	testutil.Must(c.PutUserPolicy(ctx, &iam.PutUserPolicyInput{UserName: aws.String("Bea"), PolicyName: aws.String("p"), PolicyDocument: aws.String(emptyPolicy)}))(t)
+	if p := testutil.Must(c.GetUserPolicy(ctx, &iam.GetUserPolicyInput{UserName: aws.String("Bea"), PolicyName: aws.String("p")}))(t); !strings.HasPrefix(*p.PolicyDocument, "%7B%22Version%22%3A%222012-10-17%22") {
 		t.Errorf("document %s is not percent-encoded", *p.PolicyDocument)
 	}
-	first := must(c.CreateAccessKey(ctx, &iam.CreateAccessKeyInput{UserName: aws.String("Bea")}))(t).AccessKey
-	must(c.CreateAccessKey(ctx, &iam.CreateAccessKeyInput{UserName: aws.String("Bea")}))(t)
+	first := testutil.Must(c.CreateAccessKey(ctx, &iam.CreateAccessKeyInput{UserName: aws.String("Bea")}))(t).AccessKey
+	testutil.Must(c.CreateAccessKey(ctx, &iam.CreateAccessKeyInput{UserName: aws.String("Bea")}))(t)
 	wantFailure(t, "third access key", second(c.CreateAccessKey(ctx, &iam.CreateAccessKeyInput{UserName: aws.String("Bea")})), "LimitExceeded: Cannot exceed quota for AccessKeysPerUser: 2")
 	bea := l.login(*first.AccessKeyId, *first.SecretAccessKey, "")
 	wantFailure(t, "without permission", second(bea.iam.ListUsers(ctx, nil)),
 		"AccessDenied: User: arn:aws:iam::111122223333:user/Bea is not authorized to perform: iam:ListUsers on resource: arn:aws:iam::111122223333:user/ because no identity-based policy allows the iam:ListUsers action")
-	must(c.PutUserPolicy(ctx, &iam.PutUserPolicyInput{UserName: aws.String("Bea"), PolicyName: aws.String("self"), PolicyDocument: aws.String(statement("Allow", "iam:*", "arn:aws:iam::*:user/${aws:username}"))}))(t)
-	if self := must(bea.iam.GetUser(ctx, &iam.GetUserInput{}))(t).User; *self.UserName != "Bea" {
+	testutil.Must(c.PutUserPolicy(ctx, &iam.PutUserPolicyInput{UserName: aws.String("Bea"), PolicyName: aws.String("self"), PolicyDocument: aws.String(statement("Allow", "iam:*", "arn:aws:iam::*:user/${aws:username}"))}))(t)
+	if self := testutil.Must(bea.iam.GetUser(ctx, &iam.GetUserInput{}))(t).User; *self.UserName != "Bea" {
 		t.Errorf("the caller is %+v", self)
 	}
-	if keys := must(bea.iam.ListAccessKeys(ctx, nil))(t).AccessKeyMetadata; len(keys) != 2 || keys[0].Status != iamtypes.StatusTypeActive {
+	if keys := testutil.Must(bea.iam.ListAccessKeys(ctx, nil))(t).AccessKeyMetadata; len(keys) != 2 || keys[0].Status != iamtypes.StatusTypeActive {
 		t.Errorf("access keys %+v", keys)
 	}
 	for _, step := range []struct {
@@ -85,7 +87,7 @@ func TestUsers(t *testing.T) {
 		free func() error
 	}{
 		{"must delete access keys first", func() error {
-			for _, k := range must(bea.iam.ListAccessKeys(ctx, nil))(t).AccessKeyMetadata {
+			for _, k := range testutil.Must(bea.iam.ListAccessKeys(ctx, nil))(t).AccessKeyMetadata {
 				if _, err := c.DeleteAccessKey(ctx, &iam.DeleteAccessKeyInput{UserName: aws.String("Bea"), AccessKeyId: k.AccessKeyId}); err != nil {
 					return err
 				}
@@ -93,7 +95,7 @@ func TestUsers(t *testing.T) {
 			return nil
 		}},
 		{"must delete policies first", func() error {
-			for _, p := range must(c.ListUserPolicies(ctx, &iam.ListUserPoliciesInput{UserName: aws.String("Bea")}))(t).PolicyNames {
+			for _, p := range testutil.Must(c.ListUserPolicies(ctx, &iam.ListUserPoliciesInput{UserName: aws.String("Bea")}))(t).PolicyNames {
 				if _, err := c.DeleteUserPolicy(ctx, &iam.DeleteUserPolicyInput{UserName: aws.String("Bea"), PolicyName: &p}); err != nil {
 					return err
 				}
@@ -106,8 +108,8 @@ func TestUsers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	must(c.DeleteUser(ctx, &iam.DeleteUserInput{UserName: aws.String("Bea")}))(t)
-	again := must(c.CreateUser(ctx, &iam.CreateUserInput{UserName: aws.String("Bea")}))(t).User
+	testutil.Must(c.DeleteUser(ctx, &iam.DeleteUserInput{UserName: aws.String("Bea")}))(t)
+	again := testutil.Must(c.CreateUser(ctx, &iam.CreateUserInput{UserName: aws.String("Bea")}))(t).User
 	if *again.UserId == *u.UserId {
 		t.Error("a namesake has the old unique id")
 	}
@@ -124,7 +126,7 @@ func TestPages(t *testing.T) {
 		if i%2 == 1 {
 			path = aws.String("/odd/")
 		}
-		must(c.CreateUser(ctx, &iam.CreateUserInput{UserName: aws.String(fmt.Sprint("user", 6-i)), Path: path}))(t)
+		testutil.Must(c.CreateUser(ctx, &iam.CreateUserInput{UserName: aws.String(fmt.Sprint("user", 6-i)), Path: path}))(t)
 	}
 	for _, test := range []struct{ prefix, want string }{
 		{"", "user0 user1 user2 user3 user4 user5 user6"}, {"/odd/", "user1 user3 user5"}, {"/none/", ""},
@@ -135,7 +137,7 @@ func TestPages(t *testing.T) {
 		}
 		var names []string
 		for p := iam.NewListUsersPaginator(c, in); p.HasMorePages(); {
-			for _, u := range must(p.NextPage(ctx))(t).Users {
+			for _, u := range testutil.Must(p.NextPage(ctx))(t).Users {
 				names = append(names, *u.UserName)
 			}
 		}
@@ -151,51 +153,51 @@ func TestRolesAndPolicies(t *testing.T) {
 	l := newGrantLab(t)
 	ctx, c := t.Context(), l.root(owner).iam
 	trust := statement("Allow", "sts:AssumeRole", "", `"Principal":{"AWS":"`+rootOf(owner)+`"}`)
-	r := must(c.CreateRole(ctx, &iam.CreateRoleInput{RoleName: aws.String("r"), AssumeRolePolicyDocument: &trust, Description: aws.String("d"), MaxSessionDuration: aws.Int32(7200)}))(t).Role
+	r := testutil.Must(c.CreateRole(ctx, &iam.CreateRoleInput{RoleName: aws.String("r"), AssumeRolePolicyDocument: &trust, Description: aws.String("d"), MaxSessionDuration: aws.Int32(7200)}))(t).Role
 	if *r.Arn != "arn:aws:iam::"+owner+":role/r" || *r.MaxSessionDuration != 7200 || !strings.HasPrefix(*r.AssumeRolePolicyDocument, "%7B") {
 		t.Errorf("role %+v", r)
 	}
 	wantFailure(t, "trust in nobody", second(c.UpdateAssumeRolePolicy(ctx, &iam.UpdateAssumeRolePolicyInput{RoleName: aws.String("r"),
 		PolicyDocument: aws.String(statement("Allow", "sts:AssumeRole", "", `"Principal":{"AWS":"arn:aws:iam::111122223333:user/nobody"}`))})), "MalformedPolicyDocument: Invalid principal in policy…")
-	must(c.UpdateRole(ctx, &iam.UpdateRoleInput{RoleName: aws.String("r"), Description: aws.String("e")}))(t)
-	if got := must(c.UpdateRoleDescription(ctx, &iam.UpdateRoleDescriptionInput{RoleName: aws.String("r"), Description: aws.String("f")}))(t).Role; *got.Description != "f" || *got.MaxSessionDuration != 7200 {
+	testutil.Must(c.UpdateRole(ctx, &iam.UpdateRoleInput{RoleName: aws.String("r"), Description: aws.String("e")}))(t)
+	if got := testutil.Must(c.UpdateRoleDescription(ctx, &iam.UpdateRoleDescriptionInput{RoleName: aws.String("r"), Description: aws.String("f")}))(t).Role; *got.Description != "f" || *got.MaxSessionDuration != 7200 {
 		t.Errorf("role %+v", got)
 	}
-	p := must(c.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("p"), PolicyDocument: aws.String(emptyPolicy), Path: aws.String("/x/"), Description: aws.String("d")}))(t).Policy
+	p := testutil.Must(c.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("p"), PolicyDocument: aws.String(emptyPolicy), Path: aws.String("/x/"), Description: aws.String("d")}))(t).Policy
 	if *p.Arn != "arn:aws:iam::"+owner+":policy/x/p" || *p.DefaultVersionId != "v1" {
 		t.Errorf("policy %+v", p)
 	}
-	must(c.AttachRolePolicy(ctx, &iam.AttachRolePolicyInput{RoleName: aws.String("r"), PolicyArn: p.Arn}))(t)
-	must(c.AttachRolePolicy(ctx, &iam.AttachRolePolicyInput{RoleName: aws.String("r"), PolicyArn: p.Arn}))(t)
-	must(c.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("g")}))(t)
-	must(c.AttachGroupPolicy(ctx, &iam.AttachGroupPolicyInput{GroupName: aws.String("g"), PolicyArn: p.Arn}))(t)
-	must(c.PutRolePermissionsBoundary(ctx, &iam.PutRolePermissionsBoundaryInput{RoleName: aws.String("r"), PermissionsBoundary: p.Arn}))(t)
-	got := must(c.GetPolicy(ctx, &iam.GetPolicyInput{PolicyArn: p.Arn}))(t).Policy
+	testutil.Must(c.AttachRolePolicy(ctx, &iam.AttachRolePolicyInput{RoleName: aws.String("r"), PolicyArn: p.Arn}))(t)
+	testutil.Must(c.AttachRolePolicy(ctx, &iam.AttachRolePolicyInput{RoleName: aws.String("r"), PolicyArn: p.Arn}))(t)
+	testutil.Must(c.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("g")}))(t)
+	testutil.Must(c.AttachGroupPolicy(ctx, &iam.AttachGroupPolicyInput{GroupName: aws.String("g"), PolicyArn: p.Arn}))(t)
+	testutil.Must(c.PutRolePermissionsBoundary(ctx, &iam.PutRolePermissionsBoundaryInput{RoleName: aws.String("r"), PermissionsBoundary: p.Arn}))(t)
+	got := testutil.Must(c.GetPolicy(ctx, &iam.GetPolicyInput{PolicyArn: p.Arn}))(t).Policy
 	if *got.AttachmentCount != 2 || *got.PermissionsBoundaryUsageCount != 1 {
 		t.Errorf("policy %+v", got)
 	}
-	e := must(c.ListEntitiesForPolicy(ctx, &iam.ListEntitiesForPolicyInput{PolicyArn: p.Arn}))(t)
+	e := testutil.Must(c.ListEntitiesForPolicy(ctx, &iam.ListEntitiesForPolicyInput{PolicyArn: p.Arn}))(t)
 	if len(e.PolicyRoles) != 1 || len(e.PolicyGroups) != 1 || len(e.PolicyUsers) != 0 {
 		t.Errorf("entities %+v", e)
 	}
 	wantFailure(t, "in use", second(c.DeletePolicy(ctx, &iam.DeletePolicyInput{PolicyArn: p.Arn})), "DeleteConflict: Cannot delete a policy attached to entities.")
 	wantFailure(t, "held", second(c.DeleteRole(ctx, &iam.DeleteRoleInput{RoleName: aws.String("r")})), "DeleteConflict: Cannot delete entity, must detach all policies first.")
 	for range 4 {
-		must(c.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: p.Arn, PolicyDocument: aws.String(emptyPolicy)}))(t)
+		testutil.Must(c.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: p.Arn, PolicyDocument: aws.String(emptyPolicy)}))(t)
 	}
 	wantFailure(t, "sixth version", second(c.CreatePolicyVersion(ctx, &iam.CreatePolicyVersionInput{PolicyArn: p.Arn, PolicyDocument: aws.String(emptyPolicy)})),
 		"LimitExceeded: A managed policy can have up to 5 versions. Before you create a new version, you must delete an existing version.")
 	wantFailure(t, "version in force", second(c.DeletePolicyVersion(ctx, &iam.DeletePolicyVersionInput{PolicyArn: p.Arn, VersionId: aws.String("v1")})),
 		"DeleteConflict: Cannot delete the default version of a policy.")
-	must(c.DeletePolicyVersion(ctx, &iam.DeletePolicyVersionInput{PolicyArn: p.Arn, VersionId: aws.String("v3")}))(t)
+	testutil.Must(c.DeletePolicyVersion(ctx, &iam.DeletePolicyVersionInput{PolicyArn: p.Arn, VersionId: aws.String("v3")}))(t)
 	var versions []string
-	for _, v := range must(c.ListPolicyVersions(ctx, &iam.ListPolicyVersionsInput{PolicyArn: p.Arn}))(t).Versions {
+	for _, v := range testutil.Must(c.ListPolicyVersions(ctx, &iam.ListPolicyVersionsInput{PolicyArn: p.Arn}))(t).Versions {
 		versions = append(versions, *v.VersionId)
 	}
 	if got := strings.Join(versions, " "); got != "v5 v4 v2 v1" {
 		t.Errorf("versions %s", got)
 	}
-	if v := must(c.GetPolicyVersion(ctx, &iam.GetPolicyVersionInput{PolicyArn: aws.String("arn:aws:iam::aws:policy/AdministratorAccess"), VersionId: aws.String("v1")}))(t).PolicyVersion; !v.IsDefaultVersion || !strings.Contains(*v.Document, "Effect") {
+	if v := testutil.Must(c.GetPolicyVersion(ctx, &iam.GetPolicyVersionInput{PolicyArn: aws.String("arn:aws:iam::aws:policy/AdministratorAccess"), VersionId: aws.String("v1")}))(t).PolicyVersion; !v.IsDefaultVersion || !strings.Contains(*v.Document, "Effect") {
 		t.Errorf("version %+v", v)
 	}
 	wantFailure(t, "built-in", second(c.DeletePolicy(ctx, &iam.DeletePolicyInput{PolicyArn: aws.String("arn:aws:iam::aws:policy/AdministratorAccess")})), "AccessDenied: Policy is outside your own account.")
@@ -203,22 +205,22 @@ func TestRolesAndPolicies(t *testing.T) {
 	for scope, want := range map[iamtypes.PolicyScopeType]int{"All": builtIn + 1, "AWS": builtIn, "Local": 1} {
 		n := 0
 		for pages := iam.NewListPoliciesPaginator(c, &iam.ListPoliciesInput{Scope: scope, MaxItems: aws.Int32(400)}); pages.HasMorePages(); {
-			n += len(must(pages.NextPage(ctx))(t).Policies)
+			n += len(testutil.Must(pages.NextPage(ctx))(t).Policies)
 		}
 		if n != want {
 			t.Errorf("%s: %d policies, want %d", scope, n, want)
 		}
 	}
-	if m := must(c.GetAccountSummary(ctx, nil))(t).SummaryMap; m["Roles"] != 1 || m["Groups"] != 1 || m["Policies"] != 1 || m["UsersQuota"] != 5000 {
+	if m := testutil.Must(c.GetAccountSummary(ctx, nil))(t).SummaryMap; m["Roles"] != 1 || m["Groups"] != 1 || m["Policies"] != 1 || m["UsersQuota"] != 5000 {
 		t.Errorf("summary %v", m)
 	}
-	must(c.DetachRolePolicy(ctx, &iam.DetachRolePolicyInput{RoleName: aws.String("r"), PolicyArn: p.Arn}))(t)
+	testutil.Must(c.DetachRolePolicy(ctx, &iam.DetachRolePolicyInput{RoleName: aws.String("r"), PolicyArn: p.Arn}))(t)
 	wantFailure(t, "detached", second(c.DetachRolePolicy(ctx, &iam.DetachRolePolicyInput{RoleName: aws.String("r"), PolicyArn: p.Arn})), "NoSuchEntity: Policy "+*p.Arn+" was not found.")
-	if n := must(c.ListInstanceProfilesForRole(ctx, &iam.ListInstanceProfilesForRoleInput{RoleName: aws.String("r")}))(t); len(n.InstanceProfiles) != 0 {
+	if n := testutil.Must(c.ListInstanceProfilesForRole(ctx, &iam.ListInstanceProfilesForRoleInput{RoleName: aws.String("r")}))(t); len(n.InstanceProfiles) != 0 {
 		t.Errorf("instance profiles %+v", n)
 	}
-	must(c.DeleteRole(ctx, &iam.DeleteRoleInput{RoleName: aws.String("r")}))(t)
-	wantFailure(t, "unknown action", errOf(l.raw(l.root(owner), "iam", now(), "", "Action=UploadSSHPublicKey&Version=2010-05-08")),
+	testutil.Must(c.DeleteRole(ctx, &iam.DeleteRoleInput{RoleName: aws.String("r")}))(t)
+	wantFailure(t, "unknown action", errors.New(l.raw(l.root(owner), "iam", now(), "", "Action=UploadSSHPublicKey&Version=2010-05-08")),
 		"400 Bad Request\n<ErrorResponse xmlns=\"https://iam.amazonaws.com/doc/2010-05-08/\"><Error><Type>Sender</Type><Code>InvalidAction</Code><Message>Could not find operation UploadSSHPublicKey for version 2010-05-08</Message></Error>…")
 }
 
@@ -230,7 +232,7 @@ func TestAssumeRole(t *testing.T) {
 	role := l.newRole(owner, "named", userARN("u"), "")
 	delegated := l.newRole(owner, "delegated", rootOf(owner), "")
 	foreign := l.newRole(partner, "foreign", rootOf(owner), "")
-	must(root.iam.UpdateAssumeRolePolicy(ctx, &iam.UpdateAssumeRolePolicyInput{RoleName: aws.String("named"), PolicyDocument: aws.String(
+	testutil.Must(root.iam.UpdateAssumeRolePolicy(ctx, &iam.UpdateAssumeRolePolicyInput{RoleName: aws.String("named"), PolicyDocument: aws.String(
 		statement("Allow", "sts:AssumeRole", "", `"Principal":{"AWS":"`+userARN("u")+`"}`, `"Condition":{"StringEquals":{"sts:ExternalId":"secret"}}`))}))(t)
 	as := func(who *login, role string, change ...func(*sts.AssumeRoleInput)) error {
 		in := &sts.AssumeRoleInput{RoleArn: &role, RoleSessionName: aws.String("s1")}
@@ -266,21 +268,21 @@ func TestAssumeRole(t *testing.T) {
 	l.putUserPolicy(owner, "u", statement("Allow", "sts:*", "*"))
 	wantFailure(t, "tags that the trust policy does not allow", as(u, delegated, tags),
 		"AccessDenied: User: "+userARN("u")+" is not authorized to perform: sts:TagSession on resource: "+delegated)
-	must(root.iam.UpdateAssumeRolePolicy(ctx, &iam.UpdateAssumeRolePolicyInput{RoleName: aws.String("delegated"), PolicyDocument: aws.String(
+	testutil.Must(root.iam.UpdateAssumeRolePolicy(ctx, &iam.UpdateAssumeRolePolicyInput{RoleName: aws.String("delegated"), PolicyDocument: aws.String(
 		strings.Replace(statement("Allow", "sts:AssumeRole", "", `"Principal":{"AWS":"`+rootOf(owner)+`"}`), `"sts:AssumeRole"`, `["sts:AssumeRole","sts:TagSession"]`, 1))}))(t)
-	must(root.iam.PutRolePolicy(ctx, &iam.PutRolePolicyInput{RoleName: aws.String("delegated"), PolicyName: aws.String("p"), PolicyDocument: aws.String(
+	testutil.Must(root.iam.PutRolePolicy(ctx, &iam.PutRolePolicyInput{RoleName: aws.String("delegated"), PolicyName: aws.String("p"), PolicyDocument: aws.String(
 		statement("Allow", "kms:ListKeys", "*", `"Condition":{"StringEquals":{"aws:PrincipalTag/Team":"red"}}`))}))(t)
 	red := l.newSession(u, &sts.AssumeRoleInput{RoleArn: &delegated, Tags: []ststypes.Tag{{Key: aws.String("team"), Value: aws.String("red")}}})
 	blue := l.newSession(u, &sts.AssumeRoleInput{RoleArn: &delegated, Tags: []ststypes.Tag{{Key: aws.String("team"), Value: aws.String("blue")}}})
 	wantFailure(t, "session tag", second(red.kms.ListKeys(ctx, nil)), "")
 	wantFailure(t, "another session tag", second(blue.kms.ListKeys(ctx, nil)), "AccessDeniedException…")
-	token := must(u.sts.GetSessionToken(ctx, nil))(t).Credentials
+	token := testutil.Must(u.sts.GetSessionToken(ctx, nil))(t).Credentials
 	own := l.login(*token.AccessKeyId, *token.SecretAccessKey, *token.SessionToken)
-	if me := must(own.sts.GetCallerIdentity(ctx, nil))(t); *me.Arn != userARN("u") {
+	if me := testutil.Must(own.sts.GetCallerIdentity(ctx, nil))(t); *me.Arn != userARN("u") {
 		t.Errorf("a session token is %s's", *me.Arn)
 	}
 	wantFailure(t, "IAM with a session token", second(own.iam.GetUser(ctx, &iam.GetUserInput{})), "InvalidClientTokenId: The security token included in the request is invalid.")
-	if info := must(u.sts.GetAccessKeyInfo(ctx, &sts.GetAccessKeyInfoInput{AccessKeyId: aws.String(u.id)}))(t); *info.Account != owner {
+	if info := testutil.Must(u.sts.GetAccessKeyInfo(ctx, &sts.GetAccessKeyInfoInput{AccessKeyId: aws.String(u.id)}))(t); *info.Account != owner {
 		t.Errorf("the access key is of account %s", *info.Account)
 	}
 	if records := l.recorded("AssumeRole"); len(records) == 0 || records[len(records)-1]["eventSource"] != "sts.amazonaws.com" {
@@ -296,16 +298,16 @@ func TestSimulate(t *testing.T) {
 	ctx, c, key := t.Context(), l.root(owner).iam, l.key()
 	l.newUser(owner, "u", statement("Allow", "kms:Encrypt", "*", `"Condition":{"StringEquals":{"kms:EncryptionContext:a":"b"}}`))
 	in := &iam.SimulatePrincipalPolicyInput{PolicySourceArn: aws.String(userARN("u")), ActionNames: []string{"kms:Encrypt", "kms:Decrypt"}, ResourceArns: []string{*key}}
-	r := must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults
+	r := testutil.Must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults
 	if len(r) != 2 || r[0].EvalDecision != "implicitDeny" || len(r[0].MissingContextValues) != 1 || r[1].EvalDecision != "implicitDeny" {
 		t.Errorf("%+v", r)
 	}
 	in.ContextEntries = []iamtypes.ContextEntry{{ContextKeyName: aws.String("kms:EncryptionContext:a"), ContextKeyValues: []string{"b"}, ContextKeyType: "string"}}
-	if r := must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults; r[0].EvalDecision != "allowed" || *r[0].MatchedStatements[0].SourcePolicyId != "user/u/p" {
+	if r := testutil.Must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults; r[0].EvalDecision != "allowed" || *r[0].MatchedStatements[0].SourcePolicyId != "user/u/p" {
 		t.Errorf("%+v", r)
 	}
 	l.putUserPolicy(owner, "u", statement("Allow", "kms:Encrypt", "*", `"Condition":{"ForAnyValue:StringEquals":{"kms:EncryptionContextKeys":"a"}}`))
-	if r := must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults; r[0].EvalDecision != "allowed" {
+	if r := testutil.Must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults; r[0].EvalDecision != "allowed" {
 		t.Errorf("by the key of the pair: %+v", r[0])
 	}
 	// What the state knows of the key counts: its grants, properties, tags and aliases.
@@ -313,27 +315,27 @@ func TestSimulate(t *testing.T) {
 		in.GranteePrincipal = aws.String(userARN("u"))
 		in.Constraints = &kmstypes.GrantConstraints{EncryptionContextEquals: map[string]string{"a": "b"}}
 	}, kmstypes.GrantOperationDecrypt)
-	r = must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults
+	r = testutil.Must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults
 	if last := r[1].MatchedStatements; r[1].EvalDecision != "allowed" || *last[len(last)-1].SourcePolicyId != "grant "+*grant.GrantId {
 		t.Errorf("by a grant: %+v", r[1])
 	}
 	in.ContextEntries = nil
-	if r := must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults; r[1].EvalDecision != "implicitDeny" {
+	if r := testutil.Must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults; r[1].EvalDecision != "implicitDeny" {
 		t.Errorf("by a grant for another context: %+v", r[1])
 	}
-	must(l.as(owner).CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/app"), TargetKeyId: key}))(t)
-	must(l.as(owner).TagResource(ctx, &kms.TagResourceInput{KeyId: key, Tags: []kmstypes.Tag{{TagKey: aws.String("team"), TagValue: aws.String("red")}}}))(t)
+	testutil.Must(l.as(owner).CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/app"), TargetKeyId: key}))(t)
+	testutil.Must(l.as(owner).TagResource(ctx, &kms.TagResourceInput{KeyId: key, Tags: []kmstypes.Tag{{TagKey: aws.String("team"), TagValue: aws.String("red")}}}))(t)
 	for condition, want := range map[string]string{
 		`{"StringEquals":{"kms:KeySpec":"SYMMETRIC_DEFAULT","aws:ResourceTag/team":"red"},"ForAnyValue:StringEquals":{"kms:ResourceAliases":"alias/app"}}`: "allowed",
 		`{"StringEquals":{"kms:KeySpec":"RSA_2048"}}`: "implicitDeny", `{"StringEquals":{"aws:ResourceTag/team":"blue"}}`: "implicitDeny",
 		`{"ForAnyValue:StringEquals":{"kms:ResourceAliases":"alias/other"}}`: "implicitDeny",
 	} {
 		l.putUserPolicy(owner, "u", statement("Allow", "kms:Decrypt", "*", `"Condition":`+condition))
-		if r := must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults; string(r[1].EvalDecision) != want {
+		if r := testutil.Must(c.SimulatePrincipalPolicy(ctx, in))(t).EvaluationResults; string(r[1].EvalDecision) != want {
 			t.Errorf("%s: %s", condition, r[1].EvalDecision)
 		}
 	}
-	custom := must(c.SimulateCustomPolicy(ctx, &iam.SimulateCustomPolicyInput{PolicyInputList: []string{allKMS}, ActionNames: []string{"kms:CreateKey"}}))(t).EvaluationResults
+	custom := testutil.Must(c.SimulateCustomPolicy(ctx, &iam.SimulateCustomPolicyInput{PolicyInputList: []string{allKMS}, ActionNames: []string{"kms:CreateKey"}}))(t).EvaluationResults
 	if custom[0].EvalDecision != "allowed" {
 		t.Errorf("%+v", custom)
 	}
@@ -353,14 +355,14 @@ func TestSimulateAsReal(t *testing.T) {
 	} {
 		l.putUserPolicy(owner, "u", statement("Allow", "kms:DescribeKey", "*", `"Condition":`+condition))
 		_, err := u.kms.DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: key})
-		r := must(l.root(owner).iam.SimulatePrincipalPolicy(t.Context(), in))(t).EvaluationResults[0]
+		r := testutil.Must(l.root(owner).iam.SimulatePrincipalPolicy(t.Context(), in))(t).EvaluationResults[0]
 		if (err == nil) != want || (r.EvalDecision == "allowed") != want {
 			t.Errorf("%s: real %v, simulated %s, missing %v, want %t", condition, err, r.EvalDecision, r.MissingContextValues, want)
 		}
 	}
 	in.ActionNames = []string{"kms:DisableKey"}
 	l.putUserPolicy(owner, "u", statement("Allow", "kms:DisableKey", "*", `"Condition":{"NumericLessThan":{"kms:TrailingDaysWithoutKeyUsage":"1"}}`))
-	if r := must(l.root(owner).iam.SimulatePrincipalPolicy(t.Context(), in))(t).EvaluationResults[0]; r.EvalDecision != "allowed" {
+	if r := testutil.Must(l.root(owner).iam.SimulatePrincipalPolicy(t.Context(), in))(t).EvaluationResults[0]; r.EvalDecision != "allowed" {
 		t.Errorf("the days since the last use: %s", r.EvalDecision)
 	}
 }
@@ -369,8 +371,8 @@ func TestSimulateAsReal(t *testing.T) {
 func TestSimulateByName(t *testing.T) {
 	l := newGrantLab(t)
 	ctx, key, u := t.Context(), l.key(), l.newUser(owner, "u", allKMS)
-	must(l.as(owner).CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/app"), TargetKeyId: key}))(t)
-	must(l.as(owner).PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: key, Policy: aws.String(`{"Version":"2012-10-17","Statement":[
+	testutil.Must(l.as(owner).CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/app"), TargetKeyId: key}))(t)
+	testutil.Must(l.as(owner).PutKeyPolicy(ctx, &kms.PutKeyPolicyInput{KeyId: key, Policy: aws.String(`{"Version":"2012-10-17","Statement":[
 		{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::` + owner + `:root"},"Action":"kms:*","Resource":"*"},
 		{"Effect":"Deny","Principal":{"AWS":"` + userARN("u") + `"},"Action":"kms:DescribeKey","Resource":"*","Condition":{"Null":{"kms:RequestAlias":"true"}}},
 		{"Effect":"Deny","Principal":{"AWS":"` + userARN("u") + `"},"Action":["kms:GetPublicKey","kms:CreateAlias"],"Resource":"*"}]}`)}))(t)
@@ -421,7 +423,7 @@ func TestIdentityRecords(t *testing.T) {
 	if s := fmt.Sprint(r[0]["responseElements"]); !strings.Contains(s, u.id) || strings.Contains(s, u.secret) {
 		t.Errorf("responseElements %s", s)
 	}
-	must(u.kms.ListKeys(context.Background(), nil))(t)
+	testutil.Must(u.kms.ListKeys(context.Background(), nil))(t)
 	identity := fmt.Sprint(l.recorded("ListKeys")[0]["userIdentity"])
 	for _, part := range []string{"type:IAMUser", "userName:u", "arn:" + userARN("u"), "accessKeyId:" + u.id} {
 		if !strings.Contains(identity, part) {

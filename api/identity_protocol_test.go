@@ -11,6 +11,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestQueryErrors: what a client is told before any operation is performed.
@@ -66,8 +68,8 @@ func TestIdentityRetries(t *testing.T) {
 		return iam.WithAPIOptions(sameInvocation(attempt))
 	}
 	in := &iam.CreateUserInput{UserName: aws.String("u")}
-	first := must(c.CreateUser(t.Context(), in, same("attempt=1; max=3")))(t).User
-	again := must(c.CreateUser(t.Context(), in, same("attempt=2; max=3")))(t).User
+	first := testutil.Must(c.CreateUser(t.Context(), in, same("attempt=1; max=3")))(t).User
+	again := testutil.Must(c.CreateUser(t.Context(), in, same("attempt=2; max=3")))(t).User
 	if *first.UserId != *again.UserId {
 		t.Errorf("a retry made %s, the first attempt %s", *again.UserId, *first.UserId)
 	}
@@ -82,7 +84,7 @@ func TestRevocationUnderLoad(t *testing.T) {
 	u := l.newUser(owner, "u", "")
 	attach := &iam.AttachUserPolicyInput{UserName: aws.String("u"), PolicyArn: policy}
 	for round := range 5 {
-		must(admin.AttachUserPolicy(ctx, attach))(t)
+		testutil.Must(admin.AttachUserPolicy(ctx, attach))(t)
 		var revoked atomic.Bool
 		var passed, late atomic.Int64
 		var wait sync.WaitGroup
@@ -107,7 +109,7 @@ func TestRevocationUnderLoad(t *testing.T) {
 			})
 		}
 		<-enough
-		must(admin.DetachUserPolicy(ctx, &iam.DetachUserPolicyInput{UserName: attach.UserName, PolicyArn: policy}))(t)
+		testutil.Must(admin.DetachUserPolicy(ctx, &iam.DetachUserPolicyInput{UserName: attach.UserName, PolicyArn: policy}))(t)
 		revoked.Store(true)
 		wait.Wait()
 		if late.Load() > 0 {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // policyOf is a policy of as many characters as IAM counts: white space is free.
@@ -37,7 +39,7 @@ func TestIdentityQuotas(t *testing.T) {
 	l.newRole(owner, "r", rootOf(owner), "")
 	managed := make([]string, 11)
 	for i := range managed {
-		managed[i] = url.QueryEscape(*must(c.CreatePolicy(t.Context(), &iam.CreatePolicyInput{PolicyName: aws.String(fmt.Sprint("m", i)), PolicyDocument: aws.String(emptyPolicy)}))(t).Policy.Arn)
+		managed[i] = url.QueryEscape(*testutil.Must(c.CreatePolicy(t.Context(), &iam.CreatePolicyInput{PolicyName: aws.String(fmt.Sprint("m", i)), PolicyDocument: aws.String(emptyPolicy)}))(t).Policy.Arn)
 		l.ask(fmt.Sprint("CreateGroup&GroupName=g", i))
 	}
 	l.ask("CreateUser&UserName=u&Tags.member.1.Key=first&Tags.member.1.Value=")

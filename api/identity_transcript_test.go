@@ -23,6 +23,7 @@ import (
 	"github.com/trentkms/trent/api/sts"
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/hsm/hsmtest"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 var writeIdentities = flag.Bool("write-identities", false, "write the answers in testdata/identities.txt anew, to be read before they are committed")
@@ -41,7 +42,7 @@ func (l *grantLab) handleIn(name string, h http.Handler, who *login, service, re
 		r.Header.Set(pair[0], pair[1])
 	}
 	if who != nil {
-		signer := must(sigv4.NewSigner(sigv4.Credentials{AccessKeyID: who.id, SecretAccessKey: []byte(who.secret), SessionToken: who.token}, name, service))(l.t)
+		signer := testutil.Must(sigv4.NewSigner(sigv4.Credentials{AccessKeyID: who.id, SecretAccessKey: []byte(who.secret), SessionToken: who.token}, name, service))(l.t)
 		if err := signer.Sign(r, sha256.Sum256([]byte(body)), now()); err != nil {
 			l.t.Fatal(err)
 		}
@@ -63,7 +64,7 @@ func TestIdentityTranscript(t *testing.T) {
 	logins := map[string]*login{"root": l.root(owner), "partner": l.root(partner)}
 	l.raw(logins["root"], "sts", now(), "", "Action=GetSessionToken&Version=2011-06-15") // derives the key for tokens
 	var got strings.Builder
-	want, who := string(must(os.ReadFile(path))(t)), logins["root"]
+	want, who := string(testutil.Must(os.ReadFile(path))(t)), logins["root"]
 	for line := range strings.Lines(want) {
 		if line[0] == '\t' {
 			continue

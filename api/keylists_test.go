@@ -9,6 +9,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestWhatKeysShow: what a key can be used with, and all lists of KMS.
@@ -46,8 +48,8 @@ func (l *grantLab) checkKeyLists(t *testing.T) {
 	l.key()
 	l.key()
 	for _, name := range []string{"z", "x", "y"} {
-		must(c.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/" + name), TargetKeyId: key}))(t)
-		must(c.RotateKeyOnDemand(ctx, &kms.RotateKeyOnDemandInput{KeyId: key}))(t)
+		testutil.Must(c.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/" + name), TargetKeyId: key}))(t)
+		testutil.Must(c.RotateKeyOnDemand(ctx, &kms.RotateKeyOnDemandInput{KeyId: key}))(t)
 		l.grant(key, func(in *kms.CreateGrantInput) { in.Name, in.RetiringPrincipal = &name, aws.String(rootOf(owner)) }, "Encrypt")
 	}
 	about := fmt.Sprintf(`"KeyId":%q,`, *key)

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // foundKeys is the answer of SearchKeys, as far as these tests look at it.
@@ -54,7 +55,7 @@ func TestSearchKeys(t *testing.T) {
 	add := func(alias string, change func(*kms.CreateKeyInput)) {
 		ids[alias] = l.key(change)
 		if alias != "" {
-			must(keys.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/" + alias), TargetKeyId: ids[alias]}))(t)
+			testutil.Must(keys.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/" + alias), TargetKeyId: ids[alias]}))(t)
 		}
 	}
 	add("orders", func(in *kms.CreateKeyInput) {
@@ -66,10 +67,10 @@ func TestSearchKeys(t *testing.T) {
 		in.KeySpec, in.KeyUsage, in.MultiRegion = "HMAC_256", "GENERATE_VERIFY_MAC", aws.Bool(true)
 	})
 	add("", func(in *kms.CreateKeyInput) { in.Origin = "EXTERNAL" })
-	must(keys.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/zorders"), TargetKeyId: ids["orders"]}))(t)
-	must(keys.DisableKey(ctx, &kms.DisableKeyInput{KeyId: ids["Billing"]}))(t)
-	must(keys.EnableKeyRotation(ctx, &kms.EnableKeyRotationInput{KeyId: ids["orders"]}))(t)
-	must(keys.ScheduleKeyDeletion(ctx, &kms.ScheduleKeyDeletionInput{KeyId: ids["signer"], PendingWindowInDays: aws.Int32(7)}))(t)
+	testutil.Must(keys.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/zorders"), TargetKeyId: ids["orders"]}))(t)
+	testutil.Must(keys.DisableKey(ctx, &kms.DisableKeyInput{KeyId: ids["Billing"]}))(t)
+	testutil.Must(keys.EnableKeyRotation(ctx, &kms.EnableKeyRotationInput{KeyId: ids["orders"]}))(t)
+	testutil.Must(keys.ScheduleKeyDeletion(ctx, &kms.ScheduleKeyDeletionInput{KeyId: ids["signer"], PendingWindowInDays: aws.Int32(7)}))(t)
 
 	filter := func(name, value string) string { return fmt.Sprintf(`{"Name":%q,"Value":%q}`, name, value) }
 	some := l.newUser(owner, "some", `{"Version":"2012-10-17","Statement":[

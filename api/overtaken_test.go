@@ -10,6 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestOvertakenAttempts: an SDK has given up waiting and sends a call again. The first attempt takes effect while the second is under way.
@@ -18,7 +20,7 @@ func TestOvertakenAttempts(t *testing.T) {
 	l := newGrantLab(t)
 	ctx, k, c := t.Context(), l.as(owner), l.root(owner).iam
 	key, ending := l.key(), l.key()
-	policy := must(c.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("q"), PolicyDocument: aws.String(emptyPolicy)}))(t).Policy.Arn
+	policy := testutil.Must(c.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("q"), PolicyDocument: aws.String(emptyPolicy)}))(t).Policy.Arn
 	trust := statement("Allow", "sts:AssumeRole", "", `"Principal":{"AWS":"`+rootOf(owner)+`"}`)
 	ofKMS := func(attempt string) func(*kms.Options) { return kms.WithAPIOptions(sameInvocation(attempt)) }
 	ofIAM := func(attempt string) func(*iam.Options) { return iam.WithAPIOptions(sameInvocation(attempt)) }
@@ -57,7 +59,7 @@ func TestOvertakenAttempts(t *testing.T) {
 				t.Errorf("%s, %s: %v", name, attempt, err)
 				return ""
 			}
-			return token.ReplaceAllString(string(must(json.Marshal(out))(t)), "")
+			return token.ReplaceAllString(string(testutil.Must(json.Marshal(out))(t)), "")
 		}
 		var first string
 		l.mu.Lock()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/throttle"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 )
 
@@ -77,7 +78,7 @@ func TestQuotaRules(t *testing.T) {
 		return l.key(func(in *kms.CreateKeyInput) { in.KeySpec, in.KeyUsage = spec, usage })
 	}
 	symmetric, rsa := key("", ""), key(types.KeySpecRsa2048, types.KeyUsageTypeEncryptDecrypt)
-	symmetricARN := *must(l.as(owner).DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: symmetric}))(t).KeyMetadata.Arn
+	symmetricARN := *testutil.Must(l.as(owner).DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: symmetric}))(t).KeyMetadata.Arn
 	shared := keyPolicy(rootStatement, `{"Effect":"Allow","Principal":{"AWS":"`+rootOf(partner)+`"},"Action":"kms:*","Resource":"*"}`)
 	l.putPolicy(symmetric, shared)
 	encrypt := func(account string, id *string) error {
@@ -173,7 +174,7 @@ func TestHotKey(t *testing.T) {
 			t.Errorf("change %d: %v", i+1, err)
 		}
 	}
-	must(l.as(owner).UpdateKeyDescription(t.Context(), &kms.UpdateKeyDescriptionInput{KeyId: b, Description: aws.String("d")}))(t)
+	testutil.Must(l.as(owner).UpdateKeyDescription(t.Context(), &kms.UpdateKeyDescriptionInput{KeyId: b, Description: aws.String("d")}))(t)
 }
 
 // TestThrottledSDK: the SDK's own retries back off on a throttled call until it gets through, and a flood of refusals leaves one

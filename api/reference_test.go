@@ -18,6 +18,7 @@ import (
 	apiiam "github.com/trentkms/trent/api/iam"
 	apists "github.com/trentkms/trent/api/sts"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/policy"
 )
@@ -147,17 +148,17 @@ func newReferenceLab(t *testing.T) *referenceLab {
 	key := l.key(func(in *kms.CreateKeyInput) {
 		in.MultiRegion, in.Tags = aws.Bool(true), []types.Tag{{TagKey: aws.String("team"), TagValue: aws.String("red")}}
 	})
-	must(keys.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/app"), TargetKeyId: key}))(t)
-	sealed := must(keys.Encrypt(ctx, &kms.EncryptInput{KeyId: key, Plaintext: []byte("x")}))(t).CiphertextBlob
+	testutil.Must(keys.CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/app"), TargetKeyId: key}))(t)
+	sealed := testutil.Must(keys.Encrypt(ctx, &kms.EncryptInput{KeyId: key, Plaintext: []byte("x")}))(t).CiphertextBlob
 	user := l.newUser(owner, "app", "")
 	role := l.newRole(owner, "app", rootOf(owner), "")
-	must(admin.iam.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("app")}))(t)
-	managed := *must(admin.iam.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("app"), PolicyDocument: aws.String(allKMS), Tags: tag("team", "red")}))(t).Policy.Arn
-	must(admin.iam.TagUser(ctx, &iam.TagUserInput{UserName: aws.String("app"), Tags: tag("team", "red")}))(t)
-	must(admin.iam.TagRole(ctx, &iam.TagRoleInput{RoleName: aws.String("app"), Tags: tag("team", "red")}))(t)
-	must(admin.iam.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: aws.String("app"), PermissionsBoundary: &managed}))(t)
-	must(admin.iam.PutRolePermissionsBoundary(ctx, &iam.PutRolePermissionsBoundaryInput{RoleName: aws.String("app"), PermissionsBoundary: &managed}))(t)
-	provider := *must(admin.iam.CreateOpenIDConnectProvider(ctx, &iam.CreateOpenIDConnectProviderInput{Url: aws.String("https://idp.example"), Tags: tag("team", "red")}))(t).OpenIDConnectProviderArn
+	testutil.Must(admin.iam.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("app")}))(t)
+	managed := *testutil.Must(admin.iam.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("app"), PolicyDocument: aws.String(allKMS), Tags: tag("team", "red")}))(t).Policy.Arn
+	testutil.Must(admin.iam.TagUser(ctx, &iam.TagUserInput{UserName: aws.String("app"), Tags: tag("team", "red")}))(t)
+	testutil.Must(admin.iam.TagRole(ctx, &iam.TagRoleInput{RoleName: aws.String("app"), Tags: tag("team", "red")}))(t)
+	testutil.Must(admin.iam.PutUserPermissionsBoundary(ctx, &iam.PutUserPermissionsBoundaryInput{UserName: aws.String("app"), PermissionsBoundary: &managed}))(t)
+	testutil.Must(admin.iam.PutRolePermissionsBoundary(ctx, &iam.PutRolePermissionsBoundaryInput{RoleName: aws.String("app"), PermissionsBoundary: &managed}))(t)
+	provider := *testutil.Must(admin.iam.CreateOpenIDConnectProvider(ctx, &iam.CreateOpenIDConnectProviderInput{Url: aws.String("https://idp.example"), Tags: tag("team", "red")}))(t).OpenIDConnectProviderArn
 	grant := l.grant(key, func(in *kms.CreateGrantInput) {
 		in.Constraints = &types.GrantConstraints{EncryptionContextSubset: map[string]string{"tenant": "acme"}}
 	}, types.GrantOperationEncrypt)

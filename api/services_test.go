@@ -13,13 +13,14 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 )
 
 // service registers a service and returns its login.
 func (l *grantLab) newService(name string) *login {
 	l.t.Helper()
-	s := must(l.service.RegisterService(l.t.Context(), name))(l.t)
+	s := testutil.Must(l.service.RegisterService(l.t.Context(), name))(l.t)
 	k := s.AccessKeys[0]
 	return l.login(k.AccessKeyID, k.SecretAccessKey, "")
 }
@@ -102,7 +103,7 @@ func TestGrantsForServices(t *testing.T) {
 	if _, err := user.kms.CreateGrant(t.Context(), in); err == nil {
 		t.Error("the user makes a grant directly")
 	}
-	must(ec2.saying(forWhom(user)...).CreateGrant(t.Context(), in))(t)
+	testutil.Must(ec2.saying(forWhom(user)...).CreateGrant(t.Context(), in))(t)
 	records := l.recorded("CreateGrant")
 	r := records[len(records)-1]
 	who := r["userIdentity"].(map[string]any)
@@ -135,7 +136,7 @@ func TestServiceLimits(t *testing.T) {
 	if err := list(ssm.saying(forWhom(session)...)); err == nil || !strings.Contains(err.Error(), "session policy") {
 		t.Errorf("the session policy does not bind the service: %v", err)
 	}
-	must(ssm.saying(forWhom(session)...).ListAliases(t.Context(), &kms.ListAliasesInput{}))(t)
+	testutil.Must(ssm.saying(forWhom(session)...).ListAliases(t.Context(), &kms.ListAliasesInput{}))(t)
 	for name, c := range map[string]*kms.Client{
 		"itself":            ssm.kms,
 		"a service":         ssm.saying("X-Trent-On-Behalf-Of", s3.id),
@@ -156,7 +157,7 @@ func TestServiceLimits(t *testing.T) {
 	if _, err := ssm.sts.GetSessionToken(t.Context(), &sts.GetSessionTokenInput{}); err == nil {
 		t.Error("STS gives a service a session")
 	}
-	must(l.root(owner).iam.UpdateAccessKey(t.Context(), &iam.UpdateAccessKeyInput{UserName: aws.String("u"), AccessKeyId: &user.id, Status: "Inactive"}))(t)
+	testutil.Must(l.root(owner).iam.UpdateAccessKey(t.Context(), &iam.UpdateAccessKeyInput{UserName: aws.String("u"), AccessKeyId: &user.id, Status: "Inactive"}))(t)
 	if err := list(ssm.saying(forWhom(user)...)); err == nil {
 		t.Error("a service acts for an inactive access key")
 	}
@@ -187,7 +188,7 @@ func TestManagedKeys(t *testing.T) {
 	if err := encrypt(ssm.saying(forWhom(user)...), alias); err != nil {
 		t.Fatal(err)
 	}
-	key := must(root.kms.DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: alias}))(t).KeyMetadata
+	key := testutil.Must(root.kms.DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: alias}))(t).KeyMetadata
 	if key.KeyManager != types.KeyManagerTypeAws || *key.AWSAccountId != owner {
 		t.Errorf("the key: %+v", key)
 	}
@@ -197,7 +198,7 @@ func TestManagedKeys(t *testing.T) {
 	if err := encrypt(ssm.saying(forWhom(root)...), alias); err != nil {
 		t.Error(err)
 	}
-	if again := must(root.kms.DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: alias}))(t).KeyMetadata; *again.Arn != *key.Arn {
+	if again := testutil.Must(root.kms.DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: alias}))(t).KeyMetadata; *again.Arn != *key.Arn {
 		t.Error("the second use has made another key")
 	}
 	// The same alias in another account is another key.
@@ -221,11 +222,11 @@ func TestManagedKeys(t *testing.T) {
 	if err == nil {
 		t.Error("the key's policy can be changed")
 	}
-	p := *must(root.kms.GetKeyPolicy(t.Context(), &kms.GetKeyPolicyInput{KeyId: key.Arn}))(t).Policy
+	p := *testutil.Must(root.kms.GetKeyPolicy(t.Context(), &kms.GetKeyPolicyInput{KeyId: key.Arn}))(t).Policy
 	if !strings.Contains(p, `"auto-ssm-1"`) {
 		t.Errorf("the key policy: %s", p)
 	}
-	if !must(root.kms.GetKeyRotationStatus(t.Context(), &kms.GetKeyRotationStatusInput{KeyId: key.Arn}))(t).KeyRotationEnabled {
+	if !testutil.Must(root.kms.GetKeyRotationStatus(t.Context(), &kms.GetKeyRotationStatusInput{KeyId: key.Arn}))(t).KeyRotationEnabled {
 		t.Error("the key does not rotate")
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 )
 
@@ -150,7 +151,7 @@ func TestPassingOn(t *testing.T) {
 // TestForwardingToTheHome: a follower lets the home change identities, after the policy of its own endpoint, and relays the answer.
 func TestForwardingToTheHome(t *testing.T) {
 	l, home, c := newGrantLab(t), newGrantLabIn(t, "eu-west-1"), new(traces)
-	line, root, keys := l.line(), l.root(owner), must(l.service.EnsureRegionKeys(t.Context()))(t).RegionKeys()
+	line, root, keys := l.line(), l.root(owner), testutil.Must(l.service.EnsureRegionKeys(t.Context()))(t).RegionKeys()
 	home.propose(&fsm.PutOtherRegion{Region: fsm.OtherRegion{
 		Name: "us-east-1", ClusterID: "c", Incarnation: 7, CA: []byte{1}, Transport: keys.Transport.Public, Mechanism: keys.Mechanism, Signing: []byte{1}, State: fsm.RegionFederated,
 	}})
@@ -190,7 +191,7 @@ func TestForwardingToTheHome(t *testing.T) {
 	call("CreateAccessKey", "answer 5", "no majority")
 
 	s := l.traced(c, api.Config{})
-	must(s.DecideForwarded(t.Context(), "eu-west-1", handedOver(t, root, newUserForm("v"), nil)))(t)
+	testutil.Must(s.DecideForwarded(t.Context(), "eu-west-1", handedOver(t, root, newUserForm("v"), nil)))(t)
 	c.hold(t, httptest.NewRecorder(), "not the home of identities any more", "total ServiceUnavailable iam:CreateUser 1")
 	_, err := s.DecideForwarded(t.Context(), "eu-west-1", handedOver(t, root, newUserForm("v"), func(f map[string]any) { f["via"] = 1 }))
 	_, broken := api.NewServer(api.Config{Logger: c.logger()}).DecideForwarded(t.Context(), "eu-west-1", []byte(`{"requestId":"ACTAAAAAAAAAAAAAAAAA","act":{"name":"CreateAccount"}}`))
@@ -203,7 +204,7 @@ func TestForwardingToTheHome(t *testing.T) {
 	s = l.traced(c, api.Config{})
 	const bearer = "GET /?Version=2011-06-15&Action=AssumeRoleWithWebIdentity&RoleSessionName=s1&WebIdentityToken=token&RoleArn=arn:aws:iam::" + owner + ":role/r"
 	c.hold(t, l.handle(s.Handler(), nil, "", bearer, ""), "answer 503", "has not heard")
-	_, err = s.AnswerRegion(t.Context(), "eu-west-1", must(json.Marshal(rootAsks("CreateKey", replicaID)))(t))
+	_, err = s.AnswerRegion(t.Context(), "eu-west-1", testutil.Must(json.Marshal(rootAsks("CreateKey", replicaID)))(t))
 	fmt.Fprintln(&c.text, "ends", err)
 	c.hold(t, httptest.NewRecorder(), "ends the question could not be decided", "identity_max_staleness")
 }
@@ -264,7 +265,7 @@ func TestVerdicts(t *testing.T) {
 	ask("CreateKey", "yes", func(q *region.Question, _ *fsm.Key) {
 		q.Caller.Session = &region.Session{Kind: region.PrincipalRoot, Account: owner, Principal: region.RootPrincipal, Expires: l.Now().Add(time.Hour)}
 	})
-	mistyped := bytes.Replace(must(json.Marshal(rootAsks(primary, id)))(t), []byte(`"AWS_KMS"`), []byte("1"), 1)
+	mistyped := bytes.Replace(testutil.Must(json.Marshal(rootAsks(primary, id)))(t), []byte(`"AWS_KMS"`), []byte("1"), 1)
 	if _, err := l.server.AnswerRegion(t.Context(), "eu-west-1", mistyped); err == nil {
 		t.Error("a question that is partly readable is answered")
 	}
@@ -314,8 +315,8 @@ func TestProofsOfCallers(t *testing.T) {
 			t.Fatal(err)
 		}
 		signed[c.field] = c.value
-		q.Caller.Signed = must(json.Marshal(signed))(t)
-		if v, err := far.server.AnswerRegion(t.Context(), "us-east-1", must(json.Marshal(q))(t)); !bytes.Contains(v, []byte(c.want)) {
+		q.Caller.Signed = testutil.Must(json.Marshal(signed))(t)
+		if v, err := far.server.AnswerRegion(t.Context(), "us-east-1", testutil.Must(json.Marshal(q))(t)); !bytes.Contains(v, []byte(c.want)) {
 			t.Errorf("proof %d: %s, %v", i, v, err)
 		}
 	}

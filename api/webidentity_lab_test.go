@@ -24,6 +24,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/iam/types"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // idp is an OpenID Connect provider on this machine, as a Kubernetes API server is one.
@@ -120,7 +122,7 @@ func fixed(n *big.Int) []byte { return n.FillBytes(make([]byte, 32)) }
 func (l *grantLab) register(account string, p *idp) string {
 	l.t.Helper()
 	issuer := p.issuer()
-	return *must(l.root(account).iam.CreateOpenIDConnectProvider(l.t.Context(), &iam.CreateOpenIDConnectProviderInput{
+	return *testutil.Must(l.root(account).iam.CreateOpenIDConnectProvider(l.t.Context(), &iam.CreateOpenIDConnectProviderInput{
 		Url: &issuer, ClientIDList: []string{"sts.amazonaws.com"}, ThumbprintList: []string{p.thumbprint()},
 	}))(l.t).OpenIDConnectProviderArn
 }
@@ -134,9 +136,9 @@ func (l *grantLab) newFederatedRole(name, provider, condition, policy string) st
 	}
 	trust += "}]}"
 	admin := l.root(owner).iam
-	r := must(admin.CreateRole(l.t.Context(), &iam.CreateRoleInput{RoleName: &name, AssumeRolePolicyDocument: &trust}))(l.t).Role
+	r := testutil.Must(admin.CreateRole(l.t.Context(), &iam.CreateRoleInput{RoleName: &name, AssumeRolePolicyDocument: &trust}))(l.t).Role
 	if policy != "" {
-		must(admin.PutRolePolicy(l.t.Context(), &iam.PutRolePolicyInput{RoleName: &name, PolicyName: &name, PolicyDocument: &policy}))(l.t)
+		testutil.Must(admin.PutRolePolicy(l.t.Context(), &iam.PutRolePolicyInput{RoleName: &name, PolicyName: &name, PolicyDocument: &policy}))(l.t)
 	}
 	return *r.Arn
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // anonymous is a client without credentials, as the SDK's provider of web identity credentials has one.
@@ -33,7 +35,7 @@ func (l *grantLab) bear(role, token string, change ...func(*sts.AssumeRoleWithWe
 
 func (l *grantLab) federated(role, token string) *login {
 	l.t.Helper()
-	c := must(l.bear(role, token))(l.t).Credentials
+	c := testutil.Must(l.bear(role, token))(l.t).Credentials
 	return l.login(*c.AccessKeyId, *c.SecretAccessKey, *c.SessionToken)
 }
 
@@ -60,7 +62,7 @@ func TestWebIdentityBySDK(t *testing.T) {
 	provider := stscreds.NewWebIdentityRoleProvider(l.anonymous(), role, stscreds.IdentityTokenFile(file), func(o *stscreds.WebIdentityRoleOptions) { o.RoleSessionName = "pod" })
 	client := kms.New(kms.Options{Region: "us-east-1", BaseEndpoint: &l.url, Retryer: aws.NopRetryer{}, Credentials: provider})
 	key := l.key()
-	must(client.Encrypt(t.Context(), &kms.EncryptInput{KeyId: key, Plaintext: []byte("x")}))(t)
+	testutil.Must(client.Encrypt(t.Context(), &kms.EncryptInput{KeyId: key, Plaintext: []byte("x")}))(t)
 	put(p.token(map[string]any{"sub": "system:serviceaccount:prod:other"}))
 	_, err := client.Encrypt(t.Context(), &kms.EncryptInput{KeyId: key, Plaintext: []byte("x")})
 	if err == nil || !contains(err.Error(), "AccessDenied: Not authorized to perform sts:AssumeRoleWithWebIdentity") {
@@ -189,14 +191,14 @@ func TestWebIdentitySessions(t *testing.T) {
 		"https://aws.amazon.com/tags":            map[string]any{"principal_tags": map[string]any{"team": []string{"red"}}, "transitive_tag_keys": []string{"team"}},
 		"https://aws.amazon.com/source_identity": "alice",
 	}
-	out := must(l.bear(role, p.token(tagged)))(t)
+	out := testutil.Must(l.bear(role, p.token(tagged)))(t)
 	if *out.Provider != arn || *out.Audience != "sts.amazonaws.com" || *out.SourceIdentity != "alice" || *out.AssumedRoleUser.Arn != "arn:aws:sts::"+owner+":assumed-role/pods/pod" {
 		t.Errorf("%+v", out)
 	}
 	s := l.login(*out.Credentials.AccessKeyId, *out.Credentials.SecretAccessKey, *out.Credentials.SessionToken)
 	wantEncrypt(t, "session", s, key, "")
 	wantEncrypt(t, "without the tag", l.federated(role, p.token(nil)), key, mayNot(*out.AssumedRoleUser.Arn, key, noIdentity))
-	narrow := must(l.bear(role, p.token(tagged), func(in *sts.AssumeRoleWithWebIdentityInput) {
+	narrow := testutil.Must(l.bear(role, p.token(tagged), func(in *sts.AssumeRoleWithWebIdentityInput) {
 		in.Policy, in.DurationSeconds = aws.String(statement("Allow", "kms:DescribeKey", "*")), aws.Int32(900)
 	}))(t).Credentials
 	wantEncrypt(t, "session policy", l.login(*narrow.AccessKeyId, *narrow.SecretAccessKey, *narrow.SessionToken), key, mayNot(*out.AssumedRoleUser.Arn, key, " because no session policy allows the kms:Encrypt action"))
@@ -205,26 +207,26 @@ func TestWebIdentitySessions(t *testing.T) {
 	}
 	// A session further down the chain is bound to the provider, and not the bearer of its token.
 	nextRole := l.newRole(owner, "next", role, statement("Allow", "*", "*", `"Condition":{"Null":{"aws:FederatedProvider":"true","`+p.url()+`:sub":"true"},"StringEquals":{"aws:PrincipalTag/team":"red"}}`))
-	must(admin.UpdateAssumeRolePolicy(ctx, &iam.UpdateAssumeRolePolicyInput{RoleName: aws.String("next"), PolicyDocument: aws.String(
+	testutil.Must(admin.UpdateAssumeRolePolicy(ctx, &iam.UpdateAssumeRolePolicyInput{RoleName: aws.String("next"), PolicyDocument: aws.String(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"` + role + `"},"Action":"sts:*"}]}`)}))(t)
 	next := l.newSession(s, &sts.AssumeRoleInput{RoleArn: &nextRole})
 	wantEncrypt(t, "chained", next, key, "")
 	unknown := "UnrecognizedClientException: The security token included in the request is invalid."
 
-	must(admin.RemoveClientIDFromOpenIDConnectProvider(ctx, &iam.RemoveClientIDFromOpenIDConnectProviderInput{OpenIDConnectProviderArn: &arn, ClientID: aws.String("sts.amazonaws.com")}))(t)
+	testutil.Must(admin.RemoveClientIDFromOpenIDConnectProvider(ctx, &iam.RemoveClientIDFromOpenIDConnectProviderInput{OpenIDConnectProviderArn: &arn, ClientID: aws.String("sts.amazonaws.com")}))(t)
 	_, err := l.bear(role, p.token(tagged))
 	wantFailure(t, "client id removed", err, "InvalidIdentityToken: Incorrect token audience")
 	wantEncrypt(t, "the session goes on", s, key, "")
-	must(admin.DeleteOpenIDConnectProvider(ctx, &iam.DeleteOpenIDConnectProviderInput{OpenIDConnectProviderArn: &arn}))(t)
+	testutil.Must(admin.DeleteOpenIDConnectProvider(ctx, &iam.DeleteOpenIDConnectProviderInput{OpenIDConnectProviderArn: &arn}))(t)
 	wantEncrypt(t, "provider deleted", s, key, unknown)
 	wantEncrypt(t, "provider deleted, chained", next, key, unknown)
 	l.register(owner, p)
 	wantEncrypt(t, "provider made again", s, key, unknown)
 	fresh := l.federated(role, p.token(tagged))
 	wantEncrypt(t, "with the new provider", fresh, key, "")
-	must(admin.DeleteRolePolicy(ctx, &iam.DeleteRolePolicyInput{RoleName: aws.String("pods"), PolicyName: aws.String("pods")}))(t)
+	testutil.Must(admin.DeleteRolePolicy(ctx, &iam.DeleteRolePolicyInput{RoleName: aws.String("pods"), PolicyName: aws.String("pods")}))(t)
 	wantEncrypt(t, "policy gone", fresh, key, mayNot(*out.AssumedRoleUser.Arn, key, noIdentity))
-	must(admin.DeleteRole(ctx, &iam.DeleteRoleInput{RoleName: aws.String("pods")}))(t)
+	testutil.Must(admin.DeleteRole(ctx, &iam.DeleteRoleInput{RoleName: aws.String("pods")}))(t)
 	wantEncrypt(t, "role gone", fresh, key, unknown)
 }
 
@@ -232,7 +234,7 @@ func TestWebIdentitySessions(t *testing.T) {
 func TestOfflineKeys(t *testing.T) {
 	l, p := newGrantLab(t), newIDP(t)
 	root := l.root(owner)
-	arn := *must(root.iam.CreateOpenIDConnectProvider(t.Context(), &iam.CreateOpenIDConnectProviderInput{Url: aws.String(p.issuer()), ClientIDList: []string{"sts.amazonaws.com"}}))(t).OpenIDConnectProviderArn
+	arn := *testutil.Must(root.iam.CreateOpenIDConnectProvider(t.Context(), &iam.CreateOpenIDConnectProviderInput{Url: aws.String(p.issuer()), ClientIDList: []string{"sts.amazonaws.com"}}))(t).OpenIDConnectProviderArn
 	role := l.newFederatedRole("pods", arn, "", "")
 	_, err := l.bear(role, p.token(nil))
 	wantFailure(t, "the issuer's server is not trusted", err, "IDPCommunicationError: Couldn't retrieve verification key from your identity provider…")
@@ -248,7 +250,7 @@ func TestOfflineKeys(t *testing.T) {
 	if got := put(p.keySet()); !contains(got, "200 OK") {
 		t.Fatal(got)
 	}
-	must(l.bear(role, p.token(nil)))(t)
+	testutil.Must(l.bear(role, p.token(nil)))(t)
 	old := p.keySet()
 	p.rotate("k2")
 	_, err = l.bear(role, p.token(nil))
@@ -256,7 +258,7 @@ func TestOfflineKeys(t *testing.T) {
 	if got := put(p.keySet()); !contains(got, "200 OK") {
 		t.Fatal(got)
 	}
-	must(l.bear(role, p.token(nil)))(t)
+	testutil.Must(l.bear(role, p.token(nil)))(t)
 	if got := l.raw(root, "iam", now(), "", url.Values{"Action": {"GetOpenIDConnectProvider"}, "Version": {"2010-05-08"}, "OpenIDConnectProviderArn": {arn}}.Encode()); !contains(got, "<OfflineKeySet>") || contains(got, old) {
 		t.Error(got)
 	}
@@ -279,14 +281,14 @@ func TestProviders(t *testing.T) {
 		return admin.CreateOpenIDConnectProvider(ctx, in)
 	}
 	const thumb = "9e99a48a9960b14926bb7f3b02e22da2b0ab7280"
-	arn := must(create("https://idp.example:8443/realms/a", func(in *iam.CreateOpenIDConnectProviderInput) {
+	arn := testutil.Must(create("https://idp.example:8443/realms/a", func(in *iam.CreateOpenIDConnectProviderInput) {
 		in.ClientIDList, in.ThumbprintList, in.Tags = []string{"b", "a", "b"}, []string{strings.ToUpper(thumb), thumb}, tag("k", "v")
 	}))(t).OpenIDConnectProviderArn
 	if *arn != "arn:aws:iam::"+owner+":oidc-provider/idp.example:8443/realms/a" {
 		t.Error(*arn)
 	}
 	get := func() *iam.GetOpenIDConnectProviderOutput {
-		return must(admin.GetOpenIDConnectProvider(ctx, &iam.GetOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn}))(t)
+		return testutil.Must(admin.GetOpenIDConnectProvider(ctx, &iam.GetOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn}))(t)
 	}
 	g := get()
 	if *g.Url != "idp.example:8443/realms/a" || strings.Join(g.ClientIDList, " ") != "a b" || len(g.ThumbprintList) != 1 || g.ThumbprintList[0] != thumb || len(g.Tags) != 1 || g.CreateDate == nil {
@@ -300,38 +302,38 @@ func TestProviders(t *testing.T) {
 	}
 	_, err = create("https://x.example", func(in *iam.CreateOpenIDConnectProviderInput) { in.ThumbprintList = []string{"zz"} })
 	wantFailure(t, "thumbprint", err, "ValidationError: …")
-	must(admin.AddClientIDToOpenIDConnectProvider(ctx, &iam.AddClientIDToOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn, ClientID: aws.String("c")}))(t)
-	must(admin.RemoveClientIDFromOpenIDConnectProvider(ctx, &iam.RemoveClientIDFromOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn, ClientID: aws.String("a")}))(t)
-	must(admin.RemoveClientIDFromOpenIDConnectProvider(ctx, &iam.RemoveClientIDFromOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn, ClientID: aws.String("a")}))(t)
-	must(admin.UpdateOpenIDConnectProviderThumbprint(ctx, &iam.UpdateOpenIDConnectProviderThumbprintInput{OpenIDConnectProviderArn: arn, ThumbprintList: []string{strings.Repeat("0", 40)}}))(t)
-	must(admin.TagOpenIDConnectProvider(ctx, &iam.TagOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn, Tags: tag("l", "w")}))(t)
-	must(admin.UntagOpenIDConnectProvider(ctx, &iam.UntagOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn, TagKeys: []string{"k"}}))(t)
+	testutil.Must(admin.AddClientIDToOpenIDConnectProvider(ctx, &iam.AddClientIDToOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn, ClientID: aws.String("c")}))(t)
+	testutil.Must(admin.RemoveClientIDFromOpenIDConnectProvider(ctx, &iam.RemoveClientIDFromOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn, ClientID: aws.String("a")}))(t)
+	testutil.Must(admin.RemoveClientIDFromOpenIDConnectProvider(ctx, &iam.RemoveClientIDFromOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn, ClientID: aws.String("a")}))(t)
+	testutil.Must(admin.UpdateOpenIDConnectProviderThumbprint(ctx, &iam.UpdateOpenIDConnectProviderThumbprintInput{OpenIDConnectProviderArn: arn, ThumbprintList: []string{strings.Repeat("0", 40)}}))(t)
+	testutil.Must(admin.TagOpenIDConnectProvider(ctx, &iam.TagOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn, Tags: tag("l", "w")}))(t)
+	testutil.Must(admin.UntagOpenIDConnectProvider(ctx, &iam.UntagOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn, TagKeys: []string{"k"}}))(t)
 	if g := get(); strings.Join(g.ClientIDList, " ") != "b c" || g.ThumbprintList[0] != strings.Repeat("0", 40) || len(g.Tags) != 1 || *g.Tags[0].Key != "l" {
 		t.Errorf("%+v", g)
 	}
-	if tags := must(admin.ListOpenIDConnectProviderTags(ctx, &iam.ListOpenIDConnectProviderTagsInput{OpenIDConnectProviderArn: arn}))(t).Tags; len(tags) != 1 {
+	if tags := testutil.Must(admin.ListOpenIDConnectProviderTags(ctx, &iam.ListOpenIDConnectProviderTagsInput{OpenIDConnectProviderArn: arn}))(t).Tags; len(tags) != 1 {
 		t.Error(tags)
 	}
-	must(create("https://a.example", nil))(t)
-	if list := must(admin.ListOpenIDConnectProviders(ctx, nil))(t).OpenIDConnectProviderList; len(list) != 2 || !strings.HasSuffix(*list[0].Arn, "a.example") {
+	testutil.Must(create("https://a.example", nil))(t)
+	if list := testutil.Must(admin.ListOpenIDConnectProviders(ctx, nil))(t).OpenIDConnectProviderList; len(list) != 2 || !strings.HasSuffix(*list[0].Arn, "a.example") {
 		t.Errorf("%v", list)
 	}
-	if list := must(l.root(partner).iam.ListOpenIDConnectProviders(ctx, nil))(t).OpenIDConnectProviderList; len(list) != 0 {
+	if list := testutil.Must(l.root(partner).iam.ListOpenIDConnectProviders(ctx, nil))(t).OpenIDConnectProviderList; len(list) != 0 {
 		t.Errorf("%v", list)
 	}
 	_, err = l.root(partner).iam.GetOpenIDConnectProvider(ctx, &iam.GetOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn})
 	wantFailure(t, "another account's", err, "ValidationError: …")
 	tagged := l.newUser(owner, "u", statement("Allow", "iam:*", "arn:aws:iam::"+owner+":oidc-provider/*", `"Condition":{"StringEquals":{"aws:ResourceTag/l":"w"}}`))
-	must(tagged.iam.GetOpenIDConnectProvider(ctx, &iam.GetOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn}))(t)
+	testutil.Must(tagged.iam.GetOpenIDConnectProvider(ctx, &iam.GetOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn}))(t)
 	_, err = tagged.iam.GetOpenIDConnectProvider(ctx, &iam.GetOpenIDConnectProviderInput{OpenIDConnectProviderArn: aws.String("arn:aws:iam::" + owner + ":oidc-provider/a.example")})
 	wantFailure(t, "without the tag", err, "AccessDenied: …")
 	for range 2 {
-		must(admin.DeleteOpenIDConnectProvider(ctx, &iam.DeleteOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn}))(t)
+		testutil.Must(admin.DeleteOpenIDConnectProvider(ctx, &iam.DeleteOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn}))(t)
 	}
 	_, err = admin.GetOpenIDConnectProvider(ctx, &iam.GetOpenIDConnectProviderInput{OpenIDConnectProviderArn: arn})
 	wantFailure(t, "deleted", err, "NoSuchEntity: OpenIDConnect Provider not found for arn "+*arn)
 	same := func(attempt string) func(*iam.Options) { return iam.WithAPIOptions(sameInvocation(attempt)) }
 	in := &iam.CreateOpenIDConnectProviderInput{Url: aws.String("https://retry.example")}
-	must(admin.CreateOpenIDConnectProvider(context.Background(), in, same("attempt=1; max=3")))(t)
-	must(admin.CreateOpenIDConnectProvider(context.Background(), in, same("attempt=2; max=3")))(t)
+	testutil.Must(admin.CreateOpenIDConnectProvider(context.Background(), in, same("attempt=1; max=3")))(t)
+	testutil.Must(admin.CreateOpenIDConnectProvider(context.Background(), in, same("attempt=2; max=3")))(t)
 }

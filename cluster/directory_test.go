@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // element is one of a page that a test lays out. In a branch page, number is the page below; in a leaf, the flags.
@@ -78,7 +80,7 @@ func TestDamageOfTheLogFileIsNamed(t *testing.T) {
 	if got, err := inspected(good, 0); err != nil || !slices.Equal(got, []stretch{{2, 2}, {4, 5}}) {
 		t.Errorf("%v, %v", got, err)
 	}
-	succeed(t, errOf(inspected(fileOf(1, leaf()), 0)))
+	succeed(t, testutil.ErrOf(inspected(fileOf(1, leaf()), 0)))
 	for want, files := range map[string][][]byte{
 		"the buckets are missing":    {fileOf(2, leaf())},
 		"a bucket is missing":        {fileOf(2, leaf(conf))},
@@ -99,11 +101,11 @@ func TestDamageOfTheLogFileIsNamed(t *testing.T) {
 		"meta page 0 cannot be read": {good[:20]},
 	} {
 		for _, file := range files {
-			failsWith(t, errOf(inspected(file, 0)), ErrDamaged, want)
+			failsWith(t, testutil.ErrOf(inspected(file, 0)), ErrDamaged, want)
 		}
 	}
-	failsWith(t, errOf(inspected(good, 1)), "page 5 cannot be read")
-	failsWith(t, errOf(inspected(log(long, nil), 1)), "page 3 cannot be read")
+	failsWith(t, testutil.ErrOf(inspected(good, 1)), "page 5 cannot be read")
+	failsWith(t, testutil.ErrOf(inspected(log(long, nil), 1)), "page 3 cannot be read")
 }
 
 func TestDamageOfValuesAndEntriesIsNamed(t *testing.T) {
@@ -112,7 +114,7 @@ func TestDamageOfValuesAndEntriesIsNamed(t *testing.T) {
 	id, err := s.Get([]byte(keyNodeID))
 	succeed(t, err)
 	same(t, "a value that got its checksum before a crash", string(id), "n")
-	failsWith(t, errOf(s.GetUint64([]byte("k"))), ErrDamaged, "has 0 bytes")
+	failsWith(t, testutil.ErrOf(s.GetUint64([]byte("k"))), ErrDamaged, "has 0 bytes")
 	failsWith(t, s.prepare(false), ErrDamaged, "the log is empty")
 	failsWith(t, survive(func() error { panic("a page") }), ErrDamaged, "a page")
 	for _, l := range []*raft.Log{sealEntry(&raft.Log{Index: 2}), {Index: 1}, {Index: 1, Extensions: make([]byte, sealSize)}} {
@@ -144,7 +146,7 @@ func TestWhatIsInTheWayOfAStart(t *testing.T) {
 			}
 			return err
 		}
-		load := func() error { return errOf(Load(dir, new(recorder))) }
+		load := func() error { return testutil.ErrOf(Load(dir, new(recorder))) }
 		succeed(t, os.MkdirAll(in(newLogFile+"/x"), 0o700))
 		failsWith(t, Create(dir, id), "remove ")
 		succeed(t, os.RemoveAll(in(newLogFile)), os.Symlink(logFile, in(logFile)))
@@ -169,7 +171,7 @@ func TestWhatIsInTheWayOfAStart(t *testing.T) {
 		_, trans := raft.NewInmemTransport("f")
 		trans.Connect("f", trans)
 		cfg.LeaseTimeout, cfg.SnapshotRetain, cfg.Transport = time.Hour, 2, func(Identity) (raft.Transport, error) { return trans, nil }
-		failsWith(t, errOf(Open(cfg)), "start Raft")
+		failsWith(t, testutil.ErrOf(Open(cfg)), "start Raft")
 		failsWith(t, trans.TimeoutNow("f", "f", nil, nil), "failed to connect") // it was closed
 
 		s := openStore(t, in(logFile))

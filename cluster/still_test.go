@@ -15,6 +15,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/notify"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // still is node f of the group x, f, y in virtual time. It follows x in term 2 and has applied five entries. None of its background work runs,
@@ -83,8 +84,6 @@ func failsWith(t *testing.T, err error, wants ...any) {
 	}
 }
 
-func errOf[T any](_ T, err error) error { return err }
-
 func took(f func()) time.Duration {
 	start := time.Now()
 	f()
@@ -128,9 +127,9 @@ func TestHealthNamesWhatIsWrong(t *testing.T) {
 		time.Sleep(time.Nanosecond)
 		failsWith(t, n.Healthy(), "succeeded for 5s", "stuck for 3s")
 		failsWith(t, n.Unfit(), "the disk hangs")
-		failsWith(t, errOf(n.proposeLeading(t.Context(), Gate{}, fsm.Command{})), ErrNoLeader)
+		failsWith(t, testutil.ErrOf(n.proposeLeading(t.Context(), Gate{}, fsm.Command{})), ErrNoLeader)
 		n.past.lost.Store(&Mark{Term: 2, Index: 9})
-		for _, err := range []error{n.Healthy(), errOf(n.Answer("f", "c")), errOf(n.View(t.Context()))} {
+		for _, err := range []error{n.Healthy(), testutil.ErrOf(n.Answer("f", "c")), testutil.ErrOf(n.View(t.Context()))} {
 			failsWith(t, err, ErrWentBack)
 		}
 	})
@@ -163,7 +162,7 @@ func TestClockMayBeOffUpToTheBound(t *testing.T) {
 func TestOwnRoundsAreCountedAndForgetFormerVoters(t *testing.T) {
 	withStill(t, func(t *testing.T, n *still) {
 		n.clocks.hear("gone", 1)
-		failsWith(t, errOf(n.readRound(seconds(t, 0.1))), ErrNoQuorum, "no way to ask")
+		failsWith(t, testutil.ErrOf(n.readRound(seconds(t, 0.1))), ErrNoQuorum, "no way to ask")
 		n.reader.peers = says(map[string]uint64{"x": 5})
 		n.ping()
 		st := n.Status()
@@ -171,10 +170,10 @@ func TestOwnRoundsAreCountedAndForgetFormerVoters(t *testing.T) {
 		same(t, "a former voter was heard", n.clocks.heard("gone"), time.Time{})
 		same(t, "a voter was heard", n.clocks.heard("x"), time.Now())
 		n.reader.peers = says(nil)
-		failsWith(t, errOf(n.readRound(seconds(t, 1))), "1 of 3 voters answered: <nil>")
+		failsWith(t, testutil.ErrOf(n.readRound(seconds(t, 1))), "1 of 3 voters answered: <nil>")
 		same(t, "questions to two silent voters", n.Status().Asked-st.Asked, 2*maxOpen)
 		n.reader.peers = peersFunc(func(context.Context, raft.ServerID) (Answer, error) { return Answer{}, errNth })
-		failsWith(t, errOf(n.readRound(seconds(t, 1))), errNth.Error())
+		failsWith(t, testutil.ErrOf(n.readRound(seconds(t, 1))), errNth.Error())
 		same(t, "questions to two that fail", n.Status().Asked-st.Asked, 2*maxOpen+2*14)
 	})
 }
@@ -187,8 +186,8 @@ func TestWaitsEndWithTheDisk(t *testing.T) {
 				n.life.fail(errNth)
 				return says(last)(ctx, id)
 			})
-			failsWith(t, errOf(n.Wait(seconds(t, 1), 6)), context.DeadlineExceeded)
-			for _, err := range []error{errOf(n.readRound(seconds(t, 1))), errOf(n.readRound(seconds(t, 0.01))), errOf(n.Wait(t.Context(), 6)), errOf(n.Answer("f", "c")), errOf(n.View(t.Context()))} {
+			failsWith(t, testutil.ErrOf(n.Wait(seconds(t, 1), 6)), context.DeadlineExceeded)
+			for _, err := range []error{testutil.ErrOf(n.readRound(seconds(t, 1))), testutil.ErrOf(n.readRound(seconds(t, 0.01))), testutil.ErrOf(n.Wait(t.Context(), 6)), testutil.ErrOf(n.Answer("f", "c")), testutil.ErrOf(n.View(t.Context()))} {
 				failsWith(t, err, ErrClosed, errNth.Error())
 			}
 			failsWith(t, n.await(t.Context(), futureFunc(func() error { time.Sleep(time.Second); return nil })), errNth)
@@ -204,13 +203,13 @@ func TestWaitsEndWithTheDisk(t *testing.T) {
 
 func TestOnlyTheNodeThatWasAskedAnswers(t *testing.T) {
 	withStill(t, func(t *testing.T, n *still) {
-		failsWith(t, errOf(n.question(t.Context(), raft.Server{ID: "x"})), "no way to ask")
+		failsWith(t, testutil.ErrOf(n.question(t.Context(), raft.Server{ID: "x"})), "no way to ask")
 		a, err := n.question(t.Context(), raft.Server{ID: "f"})
 		succeed(t, err)
 		same(t, "its own answer", a, Answer{"f", "c", 5, 5, time.Now().UnixMilli()})
 		for _, a := range []Answer{{NodeID: "y", ClusterID: "c"}, {NodeID: "x", ClusterID: "d"}} {
 			n.cfg.Peers = peersFunc(func(context.Context, raft.ServerID) (Answer, error) { return a, nil })
-			failsWith(t, errOf(n.question(t.Context(), raft.Server{ID: "x"})), ErrIdentity)
+			failsWith(t, testutil.ErrOf(n.question(t.Context(), raft.Server{ID: "x"})), ErrIdentity)
 		}
 	})
 }
@@ -281,21 +280,21 @@ func (l *scriptedLeader) Forward(context.Context, raft.Server, Gate, fsm.Command
 }
 
 func (l *scriptedLeader) Hold(_ context.Context, to raft.Server, _ HoldID, keys []string) error {
-	return errOf(fmt.Fprint(&l.holds, to.ID, keys))
+	return testutil.ErrOf(fmt.Fprint(&l.holds, to.ID, keys))
 }
 
 func TestWhatAFollowerPassesToItsLeader(t *testing.T) {
 	withStill(t, func(t *testing.T, n *still) {
 		l, cmd := new(scriptedLeader), simCommand("x")
-		same(t, "time to refuse", took(func() { failsWith(t, errOf(n.Propose(t.Context(), cmd)), ErrNotLeader, "node x") }), 0)
-		failsWith(t, errOf(n.holdAtLeader(t.Context(), HoldID{1}, nil)), ErrNotLeader)
+		same(t, "time to refuse", took(func() { failsWith(t, testutil.ErrOf(n.Propose(t.Context(), cmd)), ErrNotLeader, "node x") }), 0)
+		failsWith(t, testutil.ErrOf(n.holdAtLeader(t.Context(), HoldID{1}, nil)), ErrNotLeader)
 		n.release(raft.Server{ID: "x"}, HoldID{1})
 		synctest.Wait()
 		n.cfg.Forwarder = l
 		n.release(raft.Server{}, HoldID{1})
 		for _, next := range []raft.ServerID{"y", "x"} { // until the reign of x has begun here
-			same(t, "time without a deadline", took(func() { failsWith(t, errOf(n.Propose(t.Context(), cmd)), ErrNoLeader) }), n.cfg.ProposeTimeout)
-			failsWith(t, errOf(n.holdAtLeader(t.Context(), HoldID{1}, nil)), ErrNoLeader)
+			same(t, "time without a deadline", took(func() { failsWith(t, testutil.ErrOf(n.Propose(t.Context(), cmd)), ErrNoLeader) }), n.cfg.ProposeTimeout)
+			failsWith(t, testutil.ErrOf(n.holdAtLeader(t.Context(), HoldID{1}, nil)), ErrNoLeader)
 			n.acknowledge(next)
 		}
 		ctx, cancel, _ := n.under(t.Context(), "x")
@@ -316,14 +315,14 @@ func TestWhatAFollowerPassesToItsLeader(t *testing.T) {
 
 		l.errs = []error{ErrDiskFull, ErrUnknown, errNth, ErrNotLeader, ErrNoLeader}
 		newer := fsm.Command{Attempt: 1, Body: &fsm.SetBackTime{To: 1}}
-		failsWith(t, errOf(n.Propose(t.Context(), newer)), ErrOldNodes)
-		failsWith(t, errOf(n.proposeLeading(t.Context(), Gate{}, newer)), ErrOldNodes)
-		failsWith(t, errOf(n.proposeLeading(t.Context(), Gate{}, fsm.Command{})), fsm.ErrInvalid)
-		failsWith(t, errOf(n.proposeLeading(t.Context(), Gate{}, cmd)), ErrNoLeader)
-		same[error](t, "a refusal", errOf(n.Propose(t.Context(), cmd)), ErrDiskFull)
-		same(t, "an unknown outcome", errOf(n.Propose(t.Context(), cmd)), ErrUnknown)
-		failsWith(t, errOf(n.Propose(t.Context(), cmd)), ErrUnknown, "forwarded to node x")
-		same(t, "two more tries, and the wait for the entry", took(func() { succeed(t, errOf(n.Propose(t.Context(), cmd))) }), 2*retryPause+n.cfg.ReadTimeout)
+		failsWith(t, testutil.ErrOf(n.Propose(t.Context(), newer)), ErrOldNodes)
+		failsWith(t, testutil.ErrOf(n.proposeLeading(t.Context(), Gate{}, newer)), ErrOldNodes)
+		failsWith(t, testutil.ErrOf(n.proposeLeading(t.Context(), Gate{}, fsm.Command{})), fsm.ErrInvalid)
+		failsWith(t, testutil.ErrOf(n.proposeLeading(t.Context(), Gate{}, cmd)), ErrNoLeader)
+		same[error](t, "a refusal", testutil.ErrOf(n.Propose(t.Context(), cmd)), ErrDiskFull)
+		same(t, "an unknown outcome", testutil.ErrOf(n.Propose(t.Context(), cmd)), ErrUnknown)
+		failsWith(t, testutil.ErrOf(n.Propose(t.Context(), cmd)), ErrUnknown, "forwarded to node x")
+		same(t, "two more tries, and the wait for the entry", took(func() { succeed(t, testutil.ErrOf(n.Propose(t.Context(), cmd))) }), 2*retryPause+n.cfg.ReadTimeout)
 
 		n.proposals.enter()
 		time.AfterFunc(time.Second, n.proposals.leave)
@@ -476,7 +475,7 @@ func TestOnlyPromisesAreRemembered(t *testing.T) {
 		n.pipeline(2, 5, 2, 5, entries(t, 6, 7, 2)...)
 		same(t, "in a pipeline", seen.of("f"), Mark{2, 7, 0})
 		succeed(t, w.(raft.WithClose).Close())
-		failsWith(t, errOf(w.AppendEntriesPipeline("f", "f")), "failed to connect")
+		failsWith(t, testutil.ErrOf(w.AppendEntriesPipeline("f", "f")), "failed to connect")
 	})
 }
 
@@ -486,7 +485,7 @@ func TestSnapshotOnDemandReturnsEachFailure(t *testing.T) {
 		n.snaps.inner = s
 		for s.at = 1; s.at <= 4; s.at++ { // it is begun, compared with the newest, closed and looked up
 			s.calls = 0
-			failsWith(t, errOf(n.Snapshot(t.Context())), errNth.Error())
+			failsWith(t, testutil.ErrOf(n.Snapshot(t.Context())), errNth.Error())
 		}
 		same(t, "snapshots that failed", n.Status().SnapshotsFailed, 3)
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/soft"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
 	"github.com/trentkms/trent/region/policy"
@@ -171,15 +172,6 @@ func perform[In, Out any, P interface {
 	return do(l.service, l.t.Context(), c, (*In)(in))
 }
 
-// must is the result of an operation that has to succeed.
-func must[Out any](l *clockLab, out *Out, err error) *Out {
-	l.t.Helper()
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	return out
-}
-
 // refused checks that an operation failed with a text.
 func refused(t testing.TB, err error, want string) {
 	t.Helper()
@@ -195,7 +187,7 @@ func (l *clockLab) createKey(change ...func(*CreateKeyInput)) *KeyMetadata {
 		f(in)
 	}
 	out, err := perform(l, "CreateKey", (*Service).CreateKey, in)
-	return must(l, out, err).KeyMetadata
+	return testutil.Must(out, err)(l.t).KeyMetadata
 }
 
 func (l *clockLab) describe(id string) (*KeyMetadata, error) {
@@ -248,7 +240,7 @@ func (l *clockLab) parameters(id string) *GetParametersForImportOutput {
 	out, err := perform(l, "GetParametersForImport", (*Service).GetParametersForImport, &GetParametersForImportInput{
 		KeyID: id, WrappingAlgorithm: shape.WrappingAlgorithmOAEPSHA256, WrappingKeySpec: shape.WrappingKeySpecRSA2048,
 	})
-	return must(l, out, err)
+	return testutil.Must(out, err)(l.t)
 }
 
 // wrap encrypts material for a set of parameters.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // records are audit records by region, with the events behind the records of what operators, or a region by itself, did.
@@ -78,7 +79,7 @@ func (f *regionsLab) handOuts(t *testing.T) {
 	a := f.labs[regionA].service
 	id := f.labs[regionA].createKey(multi).KeyID
 	out, err := f.replicate(regionA, id, regionB)
-	must(f.labs[regionA], out, err)
+	testutil.Must(out, err)(f.labs[regionA].t)
 	f.awaitEnabled(regionB, id)
 	st := f.labs[regionA].node.State()
 	if _, err := a.HandOutSessionKeys(t.Context(), st, st.OtherRegion(regionB), make([]byte, 32)); err != nil {

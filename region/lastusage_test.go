@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 func use(key string, at time.Time, op string) Use {
@@ -116,7 +117,7 @@ func TestLastUsageMerges(t *testing.T) {
 		out, err := perform(l, "GetKeyLastUsage", func(_ *Service, ctx context.Context, c *Call, in *KeyInput) (*GetKeyLastUsageOutput, error) {
 			return s.GetKeyLastUsage(ctx, c, in)
 		}, &KeyInput{KeyID: md.KeyID})
-		return must(l, out, err).KeyLastUsage
+		return testutil.Must(out, err)(l.t).KeyLastUsage
 	}
 	if got := last(l.service); got.Operation.Set || got.Timestamp.Set || got.CloudTrailEventID.Set || got.KmsRequestID.Set {
 		t.Errorf("never used: %s", asJSON(got))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/multiregion"
 	"github.com/trentkms/trent/region/shape"
 )
@@ -145,7 +146,7 @@ func (f *regionsLab) oneKeyHoldsUpNoOther(t *testing.T) {
 	}
 	later := f.labs[regionA].createKey(multi).KeyID
 	out, err := f.replicate(regionA, later, regionB)
-	must(f.labs[regionA], out, err)
+	testutil.Must(out, err)(f.labs[regionA].t)
 	f.awaitEnabled(regionB, later)
 	for _, i := range []int{1, 4} {
 		f.await(regionB, ids[i], "waiting for its material", func(k *fsm.Key) bool { return k != nil && k.Set.Creating })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/link/linktest"
 )
@@ -116,7 +117,7 @@ func (f *regionsLab) restored(t *testing.T) {
 	id := a.createKey(multi).KeyID
 	alone := a.createKey(multi).KeyID
 	out, err := f.replicate(regionA, id, regionB)
-	must(a, out, err)
+	testutil.Must(out, err)(a.t)
 	f.awaitEnabled(regionB, id)
 	f.await(regionA, id, "settled", func(k *fsm.Key) bool { return !k.Unsettled() })
 	blob, err := a.encrypt(id, "before")
@@ -147,7 +148,7 @@ func (f *regionsLab) restored(t *testing.T) {
 		t.Error(err)
 	}
 	rotated, err := perform(a, "RotateKeyOnDemand", (*Service).RotateKeyOnDemand, &KeyInput{KeyID: id})
-	must(a, rotated, err)
+	testutil.Must(rotated, err)(a.t)
 	f.await(regionB, id, "rotated", func(k *fsm.Key) bool { return k.Spreading() == nil && k.Current == 1 })
 }
 
@@ -156,7 +157,7 @@ func (f *regionsLab) forgotten(t *testing.T) {
 	id := f.labs[regionA].createKey(multi).KeyID
 	for _, to := range []string{regionB, regionC} {
 		out, err := f.replicate(regionA, id, to)
-		must(f.labs[regionA], out, err)
+		testutil.Must(out, err)(f.labs[regionA].t)
 		f.awaitEnabled(to, id)
 	}
 	f.await(regionC, id, "all joined", func(k *fsm.Key) bool { return len(k.Set.Members) == 3 && !k.Unsettled() })
@@ -172,7 +173,7 @@ func (f *regionsLab) forgotten(t *testing.T) {
 	})
 	f.await(regionB, id, "knows the primary", func(k *fsm.Key) bool { return k.Set.Primary == regionC })
 	rotated, err := perform(f.labs[regionC], "RotateKeyOnDemand", (*Service).RotateKeyOnDemand, &KeyInput{KeyID: id})
-	must(f.labs[regionC], rotated, err)
+	testutil.Must(rotated, err)(f.labs[regionC].t)
 	f.await(regionB, id, "rotated", func(k *fsm.Key) bool { return k.Spreading() == nil && k.Current == 1 })
 	f.stop[regionA] = func() {}
 }
@@ -225,7 +226,7 @@ func TestDroppedRegionTakesNothingOver(t *testing.T) {
 	id := f.labs[regionA].createKey(multi).KeyID
 	for _, to := range []string{regionB, regionC} {
 		out, err := f.replicate(regionA, id, to)
-		must(f.labs[regionA], out, err)
+		testutil.Must(out, err)(f.labs[regionA].t)
 		f.awaitEnabled(to, id)
 	}
 	f.await(regionC, id, "all joined", func(k *fsm.Key) bool { return len(k.Set.Members) == 3 && !k.Unsettled() })

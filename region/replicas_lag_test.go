@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/multiregion"
 	"github.com/trentkms/trent/region/shape"
@@ -42,14 +43,14 @@ func (f *regionsLab) lagIsTold(t *testing.T) {
 	a := f.labs[regionA]
 	id := a.createKey(multi).KeyID
 	out, err := f.replicate(regionA, id, regionB)
-	must(a, out, err)
+	testutil.Must(out, err)(a.t)
 	f.awaitEnabled(regionB, id)
 	f.untilLag(regionA, regionB, "in step", func(s multiregion.Status) bool { return s.Untaken == 0 })
 
 	f.net.Cut(regionA, regionB, true)
 	cut := time.Now()
 	rotation, err := perform(a, "EnableKeyRotation", (*Service).EnableKeyRotation, &EnableKeyRotationInput{KeyID: id, RotationPeriodInDays: shape.Some(int32(200))})
-	must(a, rotation, err)
+	testutil.Must(rotation, err)(a.t)
 	// A change is told once the region has signed it, and its age counts from then on.
 	f.await(regionA, id, "is signed", func(k *fsm.Key) bool { return !a.node.State().Held(k) })
 	f.untilLag(regionA, regionB, "tells of the change", func(s multiregion.Status) bool { return s.Untaken == 1 && s.UntakenAge > 0 })
@@ -78,7 +79,7 @@ func (f *regionsLab) noAnswer(t *testing.T) {
 	a := f.labs[regionA]
 	fresh, shared := a.createKey(multi).KeyID, a.createKey(multi).KeyID
 	out, err := f.replicate(regionA, shared, regionB)
-	must(a, out, err)
+	testutil.Must(out, err)(a.t)
 	f.awaitEnabled(regionB, shared)
 	f.await(regionA, shared, "settled", func(k *fsm.Key) bool { return !k.Unsettled() })
 	was := a.node.State().Key(labAccount, shared).Set.Version
@@ -111,7 +112,7 @@ func (f *regionsLab) noAnswer(t *testing.T) {
 	f.links[regionA].deaf.Store(nil)
 	f.start(regionA)
 	out, err = f.replicate(regionA, fresh, regionB)
-	must(a, out, err)
+	testutil.Must(out, err)(a.t)
 	f.awaitEnabled(regionB, fresh)
 	if err := f.move(regionA, shared, regionB); err != nil {
 		t.Error(err)

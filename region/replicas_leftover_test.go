@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestLeftoverKeyHasOnePrimary: two regions have a key whose set went on without them, and the last region of that set is lost. Both operators
@@ -15,7 +16,7 @@ func TestLeftoverKeyHasOnePrimary(t *testing.T) {
 	back := []string{regionA, regionB}
 	for _, to := range back {
 		out, err := f.replicate(regionC, id, to)
-		must(f.labs[regionC], out, err)
+		testutil.Must(out, err)(f.labs[regionC].t)
 		f.awaitEnabled(to, id)
 	}
 	f.await(regionB, id, "all joined", func(k *fsm.Key) bool { return len(k.Set.Members) == 3 && !k.Unsettled() })
@@ -50,7 +51,7 @@ func TestLeftoverKeyHasOnePrimary(t *testing.T) {
 	f.await(regionB, id, "has heard everything", func(*fsm.Key) bool { return !f.labs[regionB].node.State().Unheard() })
 	next := f.labs[regionA].createKey(multi).KeyID // by the time that both have another key, both have decided
 	out, err := f.replicate(regionA, next, regionB)
-	must(f.labs[regionA], out, err)
+	testutil.Must(out, err)(f.labs[regionA].t)
 	f.awaitEnabled(regionB, next)
 	if k := f.labs[regionB].node.State().Key(labAccount, id); !k.Replica() {
 		t.Errorf("both regions lead the key: %+v", k.Set)

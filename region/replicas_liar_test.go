@@ -12,6 +12,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/link"
 	"github.com/trentkms/trent/region/multiregion"
 	"github.com/trentkms/trent/region/multiregion/liar"
@@ -118,7 +119,7 @@ func newAmongLiars(t *testing.T, consents bool, sign func(string, multiregion.St
 	a.led = f.labs[regionC].createKey(multi).KeyID
 	for id, way := range map[string][2]string{a.shared: {regionA, regionB}, a.joined: {regionA, regionC}, a.led: {regionC, regionA}} {
 		out, err := f.replicate(way[0], id, way[1])
-		must(f.labs[way[0]], out, err)
+		testutil.Must(out, err)(f.labs[way[0]].t)
 	}
 	f.awaitEnabled(regionB, a.shared)
 	f.awaitEnabled(regionA, a.led)
@@ -238,7 +239,7 @@ func TestLiarAmongRegions(t *testing.T) {
 	}
 	a.await(regionB, a.shared, "leads", func(k *fsm.Key) bool { return !k.Replica() })
 	rotated, err := perform(a.labs[regionB], "RotateKeyOnDemand", (*Service).RotateKeyOnDemand, &KeyInput{KeyID: a.shared})
-	must(a.labs[regionB], rotated, err)
+	testutil.Must(rotated, err)(a.labs[regionB].t)
 	a.await(regionA, a.shared, "rotated", func(k *fsm.Key) bool { return k.Spreading() == nil && k.Current == 1 })
 
 	// Under a name that was forgotten nothing is even looked at.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/link"
@@ -233,7 +234,7 @@ func (f *regionsLab) replicateUnheard(from, id, to string) {
 	s.replicaWait = 0
 	out, err := f.replicate(from, id, to)
 	s.replicaWait = replicaTimeout
-	must(f.labs[from], out, err)
+	testutil.Must(out, err)(f.labs[from].t)
 }
 
 func (f *regionsLab) move(from, id, to string) error {
@@ -301,7 +302,7 @@ func (f *regionsLab) life(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, err := f.replicate(regionA, id, regionB)
-	md := must(f.labs[regionA], out, err).ReplicaKeyMetadata
+	md := testutil.Must(out, err)(f.labs[regionA].t).ReplicaKeyMetadata
 	if md.KeyState != shape.KeyStateCreating || md.Enabled || md.Arn != (arn.Scope{Partition: "aws", Region: regionB}).Key(labAccount, id) ||
 		md.MultiRegionConfiguration.MultiRegionKeyType != shape.MultiRegionKeyReplica || md.CurrentKeyMaterialID.Set {
 		t.Errorf("the replica is described as %s", asJSON(md))
@@ -317,7 +318,7 @@ func (f *regionsLab) life(t *testing.T) {
 		t.Errorf("replicating a replica: %v", err)
 	}
 	out, err = f.replicate(regionA, id, regionC)
-	must(f.labs[regionA], out, err)
+	testutil.Must(out, err)(f.labs[regionA].t)
 	f.awaitEnabled(regionC, id)
 
 	f.rotateEverywhere(id, old)
@@ -333,7 +334,7 @@ func (f *regionsLab) rotateEverywhere(id string, old []byte) {
 	before := current(f.labs[regionA].node.State().Key(labAccount, id)).ID
 	f.net.Isolate(regionC, true)
 	rotated, err := perform(f.labs[regionA], "RotateKeyOnDemand", (*Service).RotateKeyOnDemand, &KeyInput{KeyID: id})
-	must(f.labs[regionA], rotated, err)
+	testutil.Must(rotated, err)(f.labs[regionA].t)
 	f.await(regionB, id, "has the new material", func(k *fsm.Key) bool { return k.Spreading() != nil })
 	if k := f.labs[regionA].node.State().Key(labAccount, id); !bytes.Equal(current(k).ID, before) {
 		t.Error("the primary uses material that a region lacks")
@@ -378,7 +379,7 @@ func (f *regionsLab) handOver(id string) {
 	f.await(regionC, id, "knows the primary", func(k *fsm.Key) bool { return k.Set.Primary == regionB })
 	for _, name := range []string{regionA, regionB, regionC} {
 		md, err := f.labs[name].describe(id)
-		c := must(f.labs[name], md, err).MultiRegionConfiguration
+		c := testutil.Must(md, err)(f.labs[name].t).MultiRegionConfiguration
 		if c.PrimaryKey.Region != regionB || len(c.ReplicaKeys) != 2 || slices.ContainsFunc(c.ReplicaKeys, func(k MultiRegionKey) bool { return k.Region == regionB }) {
 			t.Errorf("%s: %s", name, asJSON(c))
 		}
@@ -387,7 +388,7 @@ func (f *regionsLab) handOver(id string) {
 		t.Errorf("rotation is set on a replica: %v", err)
 	}
 	rotation, err := perform(f.labs[regionB], "EnableKeyRotation", (*Service).EnableKeyRotation, &EnableKeyRotationInput{KeyID: id, RotationPeriodInDays: shape.Some(int32(100))})
-	must(f.labs[regionB], rotation, err)
+	testutil.Must(rotation, err)(f.labs[regionB].t)
 	f.await(regionA, id, "shows the rotation", func(k *fsm.Key) bool { return k.Rotation != nil && k.Rotation.PeriodDays == 100 })
 }
 
@@ -397,13 +398,13 @@ func (f *regionsLab) deleteEverywhere(id string) {
 	t.Helper()
 	for _, name := range []string{regionB, regionA, regionC} {
 		out, err := perform(f.labs[name], "ScheduleKeyDeletion", (*Service).ScheduleKeyDeletion, &ScheduleKeyDeletionInput{KeyID: id, PendingWindowInDays: 7})
-		must(f.labs[name], out, err)
+		testutil.Must(out, err)(f.labs[name].t)
 		if primary := name == regionB; primary != (out.KeyState == shape.KeyStatePendingReplicaDeletion) || primary == out.DeletionDate.Set {
 			t.Errorf("%s: %s", name, asJSON(out))
 		}
 	}
 	md, err := f.labs[regionB].describe(id)
-	if must(f.labs[regionB], md, err).PendingDeletionWindowInDays.Value != 7 || md.DeletionDate.Set {
+	if testutil.Must(md, err)(f.labs[regionB].t).PendingDeletionWindowInDays.Value != 7 || md.DeletionDate.Set {
 		t.Errorf("the primary is described as %s", asJSON(md))
 	}
 	for _, name := range []string{regionA, regionC} {
@@ -429,7 +430,7 @@ func (f *regionsLab) imported(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, err := f.replicate(regionA, id, regionB)
-	must(a, out, err)
+	testutil.Must(out, err)(a.t)
 	f.await(regionB, id, "waits for its material", func(k *fsm.Key) bool {
 		return k != nil && State(k, time.Now()) == shape.KeyStatePendingImport
 	})
@@ -471,7 +472,7 @@ func (f *regionsLab) quota(t *testing.T) {
 	}
 	f.propose(regionB, &fsm.SetQuotas{Quotas: fsm.DefaultQuotas()})
 	out, err := f.replicate(regionA, id, regionB)
-	must(f.labs[regionA], out, err)
+	testutil.Must(out, err)(f.labs[regionA].t)
 	f.awaitEnabled(regionB, id)
 	if !f.recorded.has(regionB, created(id)) {
 		t.Error("the region has not recorded that its replica was made")
@@ -488,10 +489,10 @@ func (f *regionsLab) importSecond(id string, material []byte) {
 		ExpirationModel: shape.Some(shape.ExpirationModelKeyMaterialDoesNotExpire),
 	}
 	imported, err := perform(a, "ImportKeyMaterial", (*Service).ImportKeyMaterial, in)
-	must(a, imported, err)
+	testutil.Must(imported, err)(a.t)
 	state := func() shape.KeyMaterialState {
 		list, err := perform(a, "ListKeyRotations", (*Service).ListKeyRotations, &ListKeyRotationsInput{KeyID: id, IncludeKeyMaterial: shape.Some(shape.IncludeAllKeyMaterial)})
-		return must(a, list, err).Rotations[1].KeyMaterialState
+		return testutil.Must(list, err)(a.t).Rotations[1].KeyMaterialState
 	}
 	if got := state(); got != shape.KeyMaterialStatePendingMultiRegionImportAndRotation {
 		t.Errorf("the new material is %s", got)
@@ -508,6 +509,6 @@ func (f *regionsLab) importSecond(id string, material []byte) {
 		t.Errorf("the new material is %s", got)
 	}
 	rotated, err := perform(a, "RotateKeyOnDemand", (*Service).RotateKeyOnDemand, &KeyInput{KeyID: id})
-	must(a, rotated, err)
+	testutil.Must(rotated, err)(a.t)
 	f.await(regionB, id, "rotated", func(k *fsm.Key) bool { return k.Current == 1 })
 }

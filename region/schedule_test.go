@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/policy"
 	"github.com/trentkms/trent/region/shape"
 )
@@ -15,7 +16,7 @@ import (
 func (l *clockLab) scheduleDeletion(id string, days int32) *ScheduleKeyDeletionOutput {
 	l.t.Helper()
 	out, err := perform(l, "ScheduleKeyDeletion", (*Service).ScheduleKeyDeletion, &ScheduleKeyDeletionInput{KeyID: id, PendingWindowInDays: days})
-	return must(l, out, err)
+	return testutil.Must(out, err)(l.t)
 }
 
 // TestDeletionWhenDue: never early, then for good.
@@ -73,7 +74,7 @@ func TestDeletionOfAnotherDate(t *testing.T) {
 	l.scheduleDeletion(md.KeyID, 7)
 	old := *l.node.State().Key(labAccount, md.KeyID)
 	out, err := perform(l, "CancelKeyDeletion", (*Service).CancelKeyDeletion, &KeyInput{KeyID: md.KeyID})
-	must(l, out, err)
+	testutil.Must(out, err)(l.t)
 	l.scheduleDeletion(md.KeyID, 30)
 	l.pass(8 * day)
 	if err := l.service.deleteKey(t.Context(), &old, l.service.Now()); err != nil { // as a pass that began before would
@@ -179,7 +180,7 @@ func TestExpiry(t *testing.T) {
 func mustDescribe(l *clockLab, id string) *KeyMetadata {
 	l.t.Helper()
 	md, err := l.describe(id)
-	return must(l, md, err)
+	return testutil.Must(md, err)(l.t)
 }
 
 // TestExpiryOfAnotherDate: an import that moved the expiry is not overtaken by a pass that saw the old one.
@@ -232,17 +233,17 @@ func TestAutomaticRotation(t *testing.T) {
 	enable := func(days int32) {
 		t.Helper()
 		out, err := perform(l, "EnableKeyRotation", (*Service).EnableKeyRotation, &EnableKeyRotationInput{KeyID: md.KeyID, RotationPeriodInDays: shape.Some(days)})
-		must(l, out, err)
+		testutil.Must(out, err)(l.t)
 	}
 	next := func() time.Time {
 		t.Helper()
 		out, err := perform(l, "GetKeyRotationStatus", (*Service).GetKeyRotationStatus, &KeyInput{KeyID: md.KeyID})
-		return must(l, out, err).NextRotationDate.Value
+		return testutil.Must(out, err)(l.t).NextRotationDate.Value
 	}
 	rotations := func() []RotationsListEntry {
 		t.Helper()
 		out, err := perform(l, "ListKeyRotations", (*Service).ListKeyRotations, &ListKeyRotationsInput{KeyID: md.KeyID})
-		return must(l, out, err).Rotations
+		return testutil.Must(out, err)(l.t).Rotations
 	}
 	enable(90)
 	first := next()
@@ -267,7 +268,7 @@ func TestAutomaticRotation(t *testing.T) {
 	setEnabled := func(do func(*Service, context.Context, *Call, *KeyInput) (*None, error), op string) {
 		t.Helper()
 		out, err := perform(l, op, do, &KeyInput{KeyID: md.KeyID})
-		must(l, out, err)
+		testutil.Must(out, err)(l.t)
 	}
 	setEnabled((*Service).DisableKey, "DisableKey")
 	l.pass(400 * day)
@@ -298,7 +299,7 @@ func TestRotationGuard(t *testing.T) {
 	l := newClockLab(t)
 	md := l.createKey()
 	out, err := perform(l, "EnableKeyRotation", (*Service).EnableKeyRotation, &EnableKeyRotationInput{KeyID: md.KeyID, RotationPeriodInDays: shape.Some(int32(90))})
-	must(l, out, err)
+	testutil.Must(out, err)(l.t)
 	rotate := func() error {
 		_, err := perform(l, "RotateKeyOnDemand", (*Service).RotateKeyOnDemand, &KeyInput{KeyID: md.KeyID})
 		return err

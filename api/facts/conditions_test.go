@@ -74,13 +74,13 @@ func TestConditions(t *testing.T) {
 		{policy.KeySourceIP, "", one("192.0.2.1"), nil, nil}, // of the connection, if there is one
 		{policy.KeyCurrentTime, "", one("2024-05-01T12:00:00Z"), one("2024-05-01T12:00:00Z"), one("2024-05-01T12:00:00Z")},
 		{policy.KeyEpochTime, "", one("1714564800"), one("1714564800"), one("1714564800")},
-		{policy.KeyViaAWSService, "", one("false"), one("true"), one("false")}, // VIA-01, VIA-02
+		{policy.KeyViaAWSService, "", one("false"), one("true"), one("false")},
 		{policy.KeyViaService, "", nil, one("ec2.us-west-2.amazonaws.com"), nil},
 		{policy.KeyGrantIsForAWSResource, "", one("false"), one("true"), one("false")},
 		{policy.KeyCalledVia, "", nil, one("ec2.amazonaws.com"), nil},
 		{policy.KeyCalledViaFirst, "", nil, one("ec2.amazonaws.com"), nil},
 		{policy.KeyCalledViaLast, "", nil, one("ec2.amazonaws.com"), nil},
-		{policy.KeySourceArn, "", nil, nil, one("arn:aws:cloudtrail:us-west-2:111122223333:trail/t")}, // GLB-05
+		{policy.KeySourceArn, "", nil, nil, one("arn:aws:cloudtrail:us-west-2:111122223333:trail/t")},
 		{policy.KeySourceAccount, "", nil, nil, one(account)},
 		{policy.KeyResourceAccount, "", one(account), one(account), nil},
 		{policy.KeyKeySpec, "", one("SYMMETRIC_DEFAULT"), one("RSA_2048"), nil},

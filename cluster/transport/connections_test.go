@@ -20,6 +20,7 @@ import (
 
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 var errBroken = errors.New("broken")
@@ -156,19 +157,17 @@ func failsWith(t *testing.T, err error, wants ...any) {
 	}
 }
 
-func errOf[T any](_ T, err error) error { return err }
-
 func TestNoConnectionIsLeftBehind(t *testing.T) {
 	inMemory(t, func(t *testing.T, m *memory) {
 		gone, ctx := &removed{ids: map[string]bool{}}, t.Context()
 		a, b := m.port("a", Config{}), m.port("b", Config{Refused: gone.refuse})
-		failsWith(t, errOf(Listen(Config{Listen: "a", Network: m})), errBroken)
-		failsWith(t, errOf(a.dialAt(ctx, "z", "b", protoRPC)), "node b answered for node z")
+		failsWith(t, testutil.ErrOf(Listen(Config{Listen: "a", Network: m})), errBroken)
+		failsWith(t, testutil.ErrOf(a.dialAt(ctx, "z", "b", protoRPC)), "node b answered for node z")
 		m.other(func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
-		failsWith(t, errOf(a.dialAt(ctx, "x", "x", protoRPC)), errNoProtocol)
+		failsWith(t, testutil.ErrOf(a.dialAt(ctx, "x", "x", protoRPC)), errNoProtocol)
 		a.book.learn("z", "there", true)
-		failsWith(t, errOf(a.dial(ctx, "z", "here", protoRPC)), "at here", "at there")
-		failsWith(t, errOf(a.raft.Dial("b", time.Second)), "without node id")
+		failsWith(t, testutil.ErrOf(a.dial(ctx, "z", "here", protoRPC)), "at here", "at there")
+		failsWith(t, testutil.ErrOf(a.raft.Dial("b", time.Second)), "without node id")
 		m.open("after failures", 0)
 
 		door, _ := m.doors.Load("b")
@@ -181,48 +180,48 @@ func TestNoConnectionIsLeftBehind(t *testing.T) {
 		m.open("after Close", 0)
 		same(t, "connections remembered", len(a.open)+len(b.open), 0)
 
-		dial := func(proto string) { t.Helper(); same(t, proto, errOf(a.dialAt(ctx, "b", "b", proto)), nil) }
+		dial := func(proto string) { t.Helper(); same(t, proto, testutil.ErrOf(a.dialAt(ctx, "b", "b", proto)), nil) }
 		dial(protoRaft)
 		m.open("until Raft accepts", 2)
 		b.raft.Close()
 		m.open("after Raft has stopped", 1)
 		gone.add("a")
-		failsWith(t, errOf(b.dialAt(ctx, "a", "nowhere", protoRPC)), cluster.ErrRemoved)
+		failsWith(t, testutil.ErrOf(b.dialAt(ctx, "a", "nowhere", protoRPC)), cluster.ErrRemoved)
 		dial(protoRPC)
 		m.open("while a removed node may read why", 3)
 		time.Sleep(dismissTimeout)
 		m.open("when it has had its time", 2)
 		failsWith(t, a.peer("b").farewell(frame{code: 21}), cluster.ErrRemoved)
 		dial(protoRPC)
-		same(t, "join", errOf(a.DialTLS(ctx, "b", &tls.Config{RootCAs: a.Credentials().pool, ServerName: "b.c", NextProtos: []string{protoJoin}})), nil)
+		same(t, "join", testutil.ErrOf(a.DialTLS(ctx, "b", &tls.Config{RootCAs: a.Credentials().pool, ServerName: "b.c", NextProtos: []string{protoJoin}})), nil)
 		synctest.Wait()
 		start := time.Now()
 		same(t, "close", errors.Join(b.Close(), a.Close()), nil)
 		same(t, "time to close", time.Since(start), 0)
 		m.open("but for that of who wanted to join", 1)
-		failsWith(t, errOf(a.Recall(ctx, b.asServer("b"))), errNotSent, net.ErrClosed)
+		failsWith(t, testutil.ErrOf(a.Recall(ctx, b.asServer("b"))), errNotSent, net.ErrClosed)
 	})
 }
 
 func TestAnswersThatCannotBeUsed(t *testing.T) {
 	inMemory(t, func(t *testing.T, m *memory) {
 		a, b, ctx := m.port("a", Config{}), m.port("b", Config{}), t.Context()
-		failsWith(t, errOf(a.Call(ctx, b.asServer("b"), "m", nil)), cluster.ErrNoLeader, "node b")
+		failsWith(t, testutil.ErrOf(a.Call(ctx, b.asServer("b"), "m", nil)), cluster.ErrNoLeader, "node b")
 		b.Handle(handlers("b", "c"))
-		failsWith(t, errOf(a.request(ctx, b.asServer("b"), methodLastIndex, nil)), "malformed request")
-		failsWith(t, errOf(a.request(ctx, b.asServer("b"), methodProposeOn, []byte{0xff})), "break")
+		failsWith(t, testutil.ErrOf(a.request(ctx, b.asServer("b"), methodLastIndex, nil)), "malformed request")
+		failsWith(t, testutil.ErrOf(a.request(ctx, b.asServer("b"), methodProposeOn, []byte{0xff})), "break")
 		x := m.other(func(c net.Conn) {
 			_ = ServeRequests(ctx, c, Serving{Most: maxFrame, Room: 1, Serve: func(context.Context, byte, []byte) (byte, []byte) { return statusOK, []byte{0xff} }})
 		}, protoRPC)
-		failsWith(t, errOf(a.Forward(ctx, x, cluster.Gate{}, fsm.Command{})), fsm.ErrInvalid)
-		failsWith(t, errOf(a.Forward(ctx, x, cluster.Gate{}, command())), cluster.ErrUnknown, "result")
-		failsWith(t, errOf(a.LastIndex(ctx, x, "c")), "malformed answer")
-		failsWith(t, errOf(a.greetAt(ctx, "x", "x", "a")), "cbor")
-		failsWith(t, errOf(a.Recall(ctx, raft.Server{ID: "z", Address: "z"})), errBroken)
+		failsWith(t, testutil.ErrOf(a.Forward(ctx, x, cluster.Gate{}, fsm.Command{})), fsm.ErrInvalid)
+		failsWith(t, testutil.ErrOf(a.Forward(ctx, x, cluster.Gate{}, command())), cluster.ErrUnknown, "result")
+		failsWith(t, testutil.ErrOf(a.LastIndex(ctx, x, "c")), "malformed answer")
+		failsWith(t, testutil.ErrOf(a.greetAt(ctx, "x", "x", "a")), "cbor")
+		failsWith(t, testutil.ErrOf(a.Recall(ctx, raft.Server{ID: "z", Address: "z"})), errBroken)
 
 		pin, _ := Pin(m.ca.cert)
 		join := func(address string, size int) error {
-			return errOf(RequestJoin(seconds(t, 1), m, address, pin, make([]byte, size)))
+			return testutil.ErrOf(RequestJoin(seconds(t, 1), m, address, pin, make([]byte, size)))
 		}
 		same(t, "nobody there", join("z", 1).Error(), "transport: join by way of z: dial: broken")
 		failsWith(t, join("b", maxJoin+1), "too long")
@@ -317,7 +316,7 @@ func TestWhyAPeerIsNotTaken(t *testing.T) {
 			"has no certificate": nil, "does not name one node": s.Credentials().authorities, "not of the cluster's authority": of(*newAuthority(t, "c"), "c", 0),
 			"belongs to cluster d": of(*m.ca, "d", 0), "it is not known whether": of(*m.ca, "c", certSlack+time.Second),
 		} {
-			failsWith(t, errOf(s.peerOf(s.Credentials(), tls.ConnectionState{PeerCertificates: chain})), want)
+			failsWith(t, testutil.ErrOf(s.peerOf(s.Credentials(), tls.ConnectionState{PeerCertificates: chain})), want)
 		}
 		s.Extend(Extension{Protocol: "e", Configure: func(c *tls.Config) { c.ClientAuth = tls.RequestClientCert }})
 		for protocol, want := range map[string]tls.ClientAuthType{"e": tls.RequestClientCert, protoJoin: tls.NoClientCert, protoRaft: tls.RequireAnyClientCert} {
@@ -327,8 +326,8 @@ func TestWhyAPeerIsNotTaken(t *testing.T) {
 			same(t, "the handshake checks the node", cfg.VerifyConnection != nil, protocol == protoRaft)
 		}
 		s.SetCredentials(nil)
-		failsWith(t, errOf(s.serverConfig(new(tls.ClientHelloInfo))), errNoCredentials)
-		failsWith(t, errOf(IssueListener(m.ca.cert, nil, nil, nil, m.ca.now)), "key of the certificate authority")
-		failsWith(t, errOf(ParseJoinToken(strings.TrimPrefix(JoinToken{}.Reveal(), tokenPrefix))), "no join token")
+		failsWith(t, testutil.ErrOf(s.serverConfig(new(tls.ClientHelloInfo))), errNoCredentials)
+		failsWith(t, testutil.ErrOf(IssueListener(m.ca.cert, nil, nil, nil, m.ca.now)), "key of the certificate authority")
+		failsWith(t, testutil.ErrOf(ParseJoinToken(strings.TrimPrefix(JoinToken{}.Reveal(), tokenPrefix))), "no join token")
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestTrialsOfPoorTokens: what a token refuses or computes wrongly is missing, with the reason. If it goes away meanwhile, the trial fails instead:
@@ -183,7 +184,7 @@ func TestResultsOfTheWrongLength(t *testing.T) {
 	for n, want := range map[int]any{0: "derived 0 bytes", 30: nil, 33: "derived 33 bytes"} {
 		scene(t, agree, script{"VALUE": modulus(n)}, want)
 	}
-	scene(t, func(s *stage) error { return errOf(s.prf(1)(nil)) }, script{"Sign": zeros(31)}, "of 31 bytes")
+	scene(t, func(s *stage) error { return testutil.ErrOf(s.prf(1)(nil)) }, script{"Sign": zeros(31)}, "of 31 bytes")
 	scene(t, func(s *stage) error { return s.m.Random(t.Context(), zeros(1)) }, script{"Random#1": zeros(0)}, "no random bytes")
 }
 
@@ -193,36 +194,36 @@ func TestRefusedBeforeTheToken(t *testing.T) {
 	m, mac, aes, rsa := s.m, s.key(hsm.HMAC256, hsm.UseMAC), s.key(hsm.AES256, hsm.UseUnwrap), s.key(hsm.RSA2048, hsm.UseDecrypt, hsm.RSAOAEPSHA256)
 	s.p.imports[hsm.WrapAESKWP] = map[hsm.KeyType]route{hsm.HMAC256: routeUnder}
 	imports := func(k hsm.Key, by hsm.WrapMechanism, u hsm.Usage, binding int) error {
-		return errOf(m.Import(ctx, k, by, zeros(40), testDomain, hsm.HMAC256, u, zeros(binding)))
+		return testutil.ErrOf(m.Import(ctx, k, by, zeros(40), testDomain, hsm.HMAC256, u, zeros(binding)))
 	}
 	refused := func(err error, want any) { t.Helper(); expect(t, "refusal", err, want); s.called("") }
 	unknown := hsm.Material{Domain: testDomain, Type: hsm.P521, Usage: hsm.UseSign}
-	for _, err := range []error{errOf(m.Load(ctx, unknown)), errOf(m.Rewrap(ctx, unknown, testDomain)), errOf(m.Export(ctx, unknown, hsm.TransportKey{})), errOf(m.ExportUnder(ctx, aes, unknown))} {
+	for _, err := range []error{testutil.ErrOf(m.Load(ctx, unknown)), testutil.ErrOf(m.Rewrap(ctx, unknown, testDomain)), testutil.ErrOf(m.Export(ctx, unknown, hsm.TransportKey{})), testutil.ErrOf(m.ExportUnder(ctx, aes, unknown))} {
 		refused(err, "has no P-521 keys")
 	}
-	for _, err := range []error{errOf(m.HasDomain(ctx, "")), m.DestroyDomain(ctx, ""), m.ImportDomain(ctx, "", nil), errOf(m.Marks(ctx, "")), m.SetMark(ctx, "", zeros(1))} {
+	for _, err := range []error{testutil.ErrOf(m.HasDomain(ctx, "")), m.DestroyDomain(ctx, ""), m.ImportDomain(ctx, "", nil), testutil.ErrOf(m.Marks(ctx, "")), m.SetMark(ctx, "", zeros(1))} {
 		refused(err, hsm.DomainID("").Check().Error())
 	}
 	refused(m.ImportDomain(ctx, testDomain, nil), hsm.ErrIntegrity)
 	refused(imports(aes, hsm.WrapAESKWP, hsm.UseSign, 0), "has no HMAC-256 keys")
 	refused(imports(aes, hsm.WrapOAEPSHA256, hsm.UseMAC, 0), "cannot import")
 	refused(imports(&key{}, hsm.WrapAESKWP, hsm.UseMAC, 0), "not a key of this module")
-	refused(errOf(m.ExportUnder(ctx, nil, mac.mat)), "not a key of this module")
+	refused(testutil.ErrOf(m.ExportUnder(ctx, nil, mac.mat)), "not a key of this module")
 	refused(imports(rsa, hsm.WrapAESKWP, hsm.UseMAC, 0), "with a key of type RSA-2048")
 	refused(imports(aes, hsm.WrapAESKWP, hsm.UseMAC, hsm.MaxBinding+1), hsm.ErrInvalidInput)
-	refused(errOf(m.Generate(ctx, testDomain, hsm.HMAC256, hsm.UseMAC, zeros(hsm.MaxBinding+1))), hsm.ErrInvalidInput)
-	refused(errOf(mac.Sign(ctx, 0, nil)), "not for signing")
-	refused(errOf(mac.Verify(ctx, 0, nil, nil)), "not for verifying")
-	refused(errOf(mac.Encrypt(ctx, 0, nil)), "not for encryption")
-	refused(errOf(mac.Decrypt(ctx, 0, nil)), "not for decryption")
-	refused(errOf(rsa.Decrypt(ctx, hsm.RSAOAEPSHA1, nil)), hsm.ErrUnsupported)
-	refused(errOf(rsa.Decrypt(ctx, hsm.RSAOAEPSHA256, modulus(256))), errDecrypt)
-	refused(errOf(s.unwrap(s.session, nil, 1, nil, nil)), "CKR_WRAPPED_KEY_LEN_RANGE")
-	refused(errOf(s.newTransport()), "neither SHA-256 nor SHA-1")
-	refused(errOf(m.Export(ctx, mac.mat, hsm.TransportKey{Mechanism: hsm.WrapOAEPSHA256})), "export with")
-	refused(errOf(m.Export(ctx, mac.mat, hsm.TransportKey{Mechanism: hsm.WrapRSAAESKWSHA256})), "does not wrap with")
+	refused(testutil.ErrOf(m.Generate(ctx, testDomain, hsm.HMAC256, hsm.UseMAC, zeros(hsm.MaxBinding+1))), hsm.ErrInvalidInput)
+	refused(testutil.ErrOf(mac.Sign(ctx, 0, nil)), "not for signing")
+	refused(testutil.ErrOf(mac.Verify(ctx, 0, nil, nil)), "not for verifying")
+	refused(testutil.ErrOf(mac.Encrypt(ctx, 0, nil)), "not for encryption")
+	refused(testutil.ErrOf(mac.Decrypt(ctx, 0, nil)), "not for decryption")
+	refused(testutil.ErrOf(rsa.Decrypt(ctx, hsm.RSAOAEPSHA1, nil)), hsm.ErrUnsupported)
+	refused(testutil.ErrOf(rsa.Decrypt(ctx, hsm.RSAOAEPSHA256, modulus(256))), errDecrypt)
+	refused(testutil.ErrOf(s.unwrap(s.session, nil, 1, nil, nil)), "CKR_WRAPPED_KEY_LEN_RANGE")
+	refused(testutil.ErrOf(s.newTransport()), "neither SHA-256 nor SHA-1")
+	refused(testutil.ErrOf(m.Export(ctx, mac.mat, hsm.TransportKey{Mechanism: hsm.WrapOAEPSHA256})), "export with")
+	refused(testutil.ErrOf(m.Export(ctx, mac.mat, hsm.TransportKey{Mechanism: hsm.WrapRSAAESKWSHA256})), "does not wrap with")
 	s.p.oaep[oaepSHA256].transport = true
-	refused(errOf(m.Export(ctx, mac.mat, hsm.TransportKey{Mechanism: hsm.WrapRSAAESKWSHA256})), hsm.ErrInvalidInput)
+	refused(testutil.ErrOf(m.Export(ctx, mac.mat, hsm.TransportKey{Mechanism: hsm.WrapRSAAESKWSHA256})), hsm.ErrInvalidInput)
 	order := append(ed25519Order.Bytes(), zeros(32)...)
 	slices.Reverse(order)
 	for _, c := range []struct {
@@ -240,7 +241,7 @@ func TestRefusedBeforeTheToken(t *testing.T) {
 
 // TestDomainKeysOnOddTokens: searches that fail or find too little, and imports that differ from what is there in one half.
 func TestDomainKeysOnOddTokens(t *testing.T) {
-	find := func(s *stage) error { s.conn.forget(); return errOf(s.domain(testDomain)) }
+	find := func(s *stage) error { s.conn.forget(); return testutil.ErrOf(s.domain(testDomain)) }
 	scenes(t, find, script{"ID#1": errHandle, "ID#2": errHandle}, nil, "Open SENSITIVE", errSwept)
 	scene(t, find, script{"ID": errHandle, "ID#4": nil, "ID#5": nil}, errHandle)
 	add := func(s *stage) error { return s.addDomain(otherDomain, s.generateHalf) }
@@ -265,5 +266,5 @@ func TestDomainKeysOnOddTokens(t *testing.T) {
 	scene(t, imports, script{"Wrap#3": modulus(40)}, hsm.ErrDomainExists)
 	scene(t, imports, script{"Sign#3": modulus(32)}, hsm.ErrDomainExists)
 	scene(t, func(s *stage) error { return s.importDomain(testDomain, hsm.DomainExport{}) }, nil, errForeign)
-	scene(t, func(s *stage) error { return errOf(s.m.ReplaceTransport(t.Context())) }, script{"Find": errSwept}, errSwept)
+	scene(t, func(s *stage) error { return testutil.ErrOf(s.m.ReplaceTransport(t.Context())) }, script{"Find": errSwept}, errSwept)
 }

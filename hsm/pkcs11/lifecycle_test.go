@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // staged runs f with a clock of its own.
@@ -40,7 +41,7 @@ func TestWhatIsRepeated(t *testing.T) {
 		s.m.returnSession(s.conn, 101, false)
 		s.called("Close") // the pool holds two
 		s.token.play(script{"Sign#1": c.code})
-		expect(t, c.code, errOf(k.MAC(t.Context(), nil)), c.want)
+		expect(t, c.code, testutil.ErrOf(k.MAC(t.Context(), nil)), c.want)
 		s.called(c.calls)
 	}
 }
@@ -54,8 +55,8 @@ func TestObjectsOfDestroyedKeys(t *testing.T) {
 	} {
 		s := newStage(t)
 		k := s.key(hsm.P256, hsm.UseSign)
-		s.sure(errOf(k.publicHandle(s.lease)))
-		s.sure(errOf(k.publicHandle(s.lease)))
+		s.sure(testutil.ErrOf(k.publicHandle(s.lease)))
+		s.sure(testutil.ErrOf(k.publicHandle(s.lease)))
 		s.m.closeIdle(s.conn)
 		s.called("Create Close")
 		s.token.play(answers)
@@ -112,7 +113,7 @@ func TestPaceOfRecovery(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		expect(t, "a call", s.m.Random(t.Context(), zeros(1)), "C_Initialize")
-		expect(t, "Open", errOf(lib.Open(s.m.cfg)), "C_Initialize")
+		expect(t, "Open", testutil.ErrOf(lib.Open(s.m.cfg)), "C_Initialize")
 		s.sure(s.m.Close())
 		s.sure(lib.Close())
 		time.Sleep(time.Hour)
@@ -123,8 +124,8 @@ func TestPaceOfRecovery(t *testing.T) {
 
 // TestOpeningAndClosingFail: the error comes back, and neither sessions nor modules stay behind.
 func TestOpeningAndClosingFail(t *testing.T) {
-	open := func(s *stage) error { return errOf(s.m.lib.Open(s.m.cfg)) }
-	load := func(s *stage) error { return errOf(newLibrary("", s.token, nil)) }
+	open := func(s *stage) error { return testutil.ErrOf(s.m.lib.Open(s.m.cfg)) }
+	load := func(s *stage) error { return testutil.ErrOf(newLibrary("", s.token, nil)) }
 	closes := func(s *stage) error {
 		s.m.ownsLibrary = true
 		s.m.returnSession(s.conn, 100, false)
@@ -168,7 +169,7 @@ func TestSlowGeneration(t *testing.T) {
 		staged(t, func(t *testing.T, s *stage) {
 			s.can(kt, hsm.UseSign)
 			s.token.play(script{"Pair": lasts(DefaultCallTimeout + 1)})
-			expect(t, kt, errOf(s.m.Generate(t.Context(), testDomain, kt, hsm.UseSign, nil)), want)
+			expect(t, kt, testutil.ErrOf(s.m.Generate(t.Context(), testDomain, kt, hsm.UseSign, nil)), want)
 			time.Sleep(time.Minute)
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 type (
@@ -72,11 +73,10 @@ func reply[T any](k *scripted, name string, usual T) (out T, err error) {
 	return v.(T), nil
 }
 
-func errOf[T any](_ T, err error) error { return err }
-func zeros(n int) []byte                { return make([]byte, n) }
-func number(n int) []byte               { return pkcs11.NewAttribute(0, n).Value }
+func zeros(n int) []byte  { return make([]byte, n) }
+func number(n int) []byte { return pkcs11.NewAttribute(0, n).Value }
 
-func (k *scripted) call(name string) error { return errOf(reply(k, name, 0)) }
+func (k *scripted) call(name string) error { return testutil.ErrOf(reply(k, name, 0)) }
 
 func (k *scripted) add(name string, s session, a attrs) (object, error) {
 	if err := k.call(name); err != nil {
@@ -234,7 +234,7 @@ func newStage(t *testing.T) *stage {
 	s.sure(err)
 	l := &lease{m: m, ck: m.ck, conn: m.conn.Load(), session: 1 << 20}
 	s.trial = &trial{lease: l, scratch: l.scratch(), owner: 1 << 21, p: m.profile, findsPublic: map[hsm.KeyType]bool{}}
-	s.sure(errors.Join(s.list(), l.addDomain(testDomain, l.generateHalf), errOf(l.domain(testDomain))))
+	s.sure(errors.Join(s.list(), l.addDomain(testDomain, l.generateHalf), testutil.ErrOf(l.domain(testDomain))))
 	s.token.play(nil)
 	return s
 }

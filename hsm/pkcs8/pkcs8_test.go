@@ -26,17 +26,8 @@ import (
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/pkcs8"
+	"github.com/trentkms/trent/internal/testutil"
 )
-
-func must[T any](t testing.TB) func(T, error) T {
-	return func(v T, err error) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
-}
 
 var rsaKey = sync.OnceValue(func() *rsa.PrivateKey {
 	k, err := publishedrsa.Generate(2048)
@@ -50,21 +41,21 @@ var rsaKey = sync.OnceValue(func() *rsa.PrivateKey {
 func TestStandardLibrary(t *testing.T) {
 	_, ed, _ := ed25519.GenerateKey(rand.Reader)
 	ecKey := func(c elliptic.Curve) *ecdsa.PrivateKey {
-		return must[*ecdsa.PrivateKey](t)(ecdsa.GenerateKey(c, rand.Reader))
+		return testutil.Must(ecdsa.GenerateKey(c, rand.Reader))(t)
 	}
 	for typ, key := range map[hsm.KeyType]any{
 		hsm.RSA2048: rsaKey(), hsm.P256: ecKey(elliptic.P256()), hsm.P384: ecKey(elliptic.P384()), hsm.P521: ecKey(elliptic.P521()), hsm.Ed25519: ed,
 	} {
 		t.Run(typ.String(), func(t *testing.T) {
-			der := must[[]byte](t)(x509.MarshalPKCS8PrivateKey(key))
-			k := must[*pkcs8.Key](t)(pkcs8.Parse(typ, der))
-			again := must[any](t)(x509.ParsePKCS8PrivateKey(k.DER()))
-			public := must[[]byte](t)(k.PublicDER())
-			want := must[[]byte](t)(x509.MarshalPKIXPublicKey(publicOf(key)))
+			der := testutil.Must(x509.MarshalPKCS8PrivateKey(key))(t)
+			k := testutil.Must(pkcs8.Parse(typ, der))(t)
+			again := testutil.Must(x509.ParsePKCS8PrivateKey(k.DER()))(t)
+			public := testutil.Must(k.PublicDER())(t)
+			want := testutil.Must(x509.MarshalPKIXPublicKey(publicOf(key)))(t)
 			if !bytes.Equal(public, want) {
 				t.Errorf("public key %x, want %x", public, want)
 			}
-			if !bytes.Equal(want, must[[]byte](t)(x509.MarshalPKIXPublicKey(publicOf(again)))) {
+			if !bytes.Equal(want, testutil.Must(x509.MarshalPKIXPublicKey(publicOf(again)))(t)) {
 				t.Error("crypto/x509 reads another key from what was written")
 			}
 			for _, other := range []hsm.KeyType{hsm.RSA2048, hsm.RSA3072, hsm.P256, hsm.P384, hsm.P521, hsm.Secp256k1, hsm.Ed25519, hsm.MLDSA44} {
@@ -93,15 +84,15 @@ func publicOf(key any) any {
 
 func TestMLDSA(t *testing.T) {
 	for _, typ := range []hsm.KeyType{hsm.MLDSA44, hsm.MLDSA65, hsm.MLDSA87} {
-		k := must[*pkcs8.Key](t)(pkcs8.FromSecret(typ, bytes.Repeat([]byte{9}, 32)))
-		theirs := must[any](t)(mldsax509.ParsePKCS8PrivateKey(k.DER()))
-		if again := must[[]byte](t)(mldsax509.MarshalPKCS8PrivateKey(theirs)); !bytes.Equal(again, k.DER()) {
+		k := testutil.Must(pkcs8.FromSecret(typ, bytes.Repeat([]byte{9}, 32)))(t)
+		theirs := testutil.Must(mldsax509.ParsePKCS8PrivateKey(k.DER()))(t)
+		if again := testutil.Must(mldsax509.MarshalPKCS8PrivateKey(theirs))(t); !bytes.Equal(again, k.DER()) {
 			t.Errorf("%v: %x, the library writes %x", typ, k.DER(), again)
 		}
-		if _, err := mldsax509.ParsePKIXPublicKey(must[[]byte](t)(k.PublicDER())); err != nil {
+		if _, err := mldsax509.ParsePKIXPublicKey(testutil.Must(k.PublicDER())(t)); err != nil {
 			t.Errorf("%v: %v", typ, err)
 		}
-		if back := must[*pkcs8.Key](t)(pkcs8.Parse(typ, k.DER())); !bytes.Equal(back.Secret, k.Secret) {
+		if back := testutil.Must(pkcs8.Parse(typ, k.DER()))(t); !bytes.Equal(back.Secret, k.Secret) {
 			t.Errorf("%v does not survive its DER", typ)
 		}
 	}
@@ -144,8 +135,8 @@ func must0(s string) []byte {
 
 // point returns the public point of a scalar in one of its forms.
 func point(t testing.TB, typ hsm.KeyType, scalar []byte, form string) []byte {
-	k := must[*pkcs8.Key](t)(pkcs8.FromSecret(typ, scalar))
-	spki := must[[]byte](t)(k.PublicDER())
+	k := testutil.Must(pkcs8.FromSecret(typ, scalar))(t)
+	spki := testutil.Must(k.PublicDER())(t)
 	p := bytes.Clone(spki[len(spki)-65:])
 	switch form {
 	case "compressed":
@@ -248,7 +239,7 @@ func TestRSAForms(t *testing.T) {
 	build := func(version int, alg []byte, ns []*big.Int, more ...[]byte) []byte {
 		parts := [][]byte{{2, 1, byte(version)}}
 		for _, n := range ns {
-			parts = append(parts, must[[]byte](t)(asn1.Marshal(n)))
+			parts = append(parts, testutil.Must(asn1.Marshal(n))(t))
 		}
 		return el(0x30, v0, alg, el(4, el(0x30, append(parts, more...)...)))
 	}
@@ -290,7 +281,7 @@ func TestRSAForms(t *testing.T) {
 		"huge number":           build(0, alg, with(5, func(d *big.Int) *big.Int { return d.Lsh(d, 4096) })),
 		"PKCS #1":               x509.MarshalPKCS1PrivateKey(key),
 		"PEM":                   pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: build(0, alg, numbers())}),
-		"public key":            must[[]byte](t)(x509.MarshalPKIXPublicKey(&key.PublicKey)),
+		"public key":            testutil.Must(x509.MarshalPKIXPublicKey(&key.PublicKey))(t),
 		"not minimal integer":   build(0, alg, nil, []byte{2, 2, 0, 1}),
 		"parameters of another": build(0, el(0x30, oidRSA, oidP256), numbers()),
 	} {
@@ -333,7 +324,7 @@ func TestEd25519Forms(t *testing.T) {
 
 // TestThreePrimes offers published keys of three primes.
 func TestThreePrimes(t *testing.T) {
-	raw := must[[]byte](t)(fs.ReadFile(wycheproof.TestVectors, "rsa_three_primes_oaep_2048_sha1_mgf1sha1_test.json"))
+	raw := testutil.Must(fs.ReadFile(wycheproof.TestVectors, "rsa_three_primes_oaep_2048_sha1_mgf1sha1_test.json"))(t)
 	var file struct {
 		TestGroups []struct{ PrivateKeyPkcs8 string }
 	}
@@ -341,7 +332,7 @@ func TestThreePrimes(t *testing.T) {
 		t.Fatalf("no vectors: %v", err)
 	}
 	for _, g := range file.TestGroups {
-		der := must[[]byte](t)(hex.DecodeString(g.PrivateKeyPkcs8))
+		der := testutil.Must(hex.DecodeString(g.PrivateKeyPkcs8))(t)
 		if len(der) == 0 {
 			t.Fatal("no key in the vector")
 		}
@@ -352,7 +343,7 @@ func TestThreePrimes(t *testing.T) {
 }
 
 func TestCheckPrimes(t *testing.T) {
-	k := must[*pkcs8.Key](t)(pkcs8.FromRSA(hsm.RSA2048, rsaKey()))
+	k := testutil.Must(pkcs8.FromRSA(hsm.RSA2048, rsaKey()))(t)
 	if err := k.CheckPrimes(); err != nil {
 		t.Error(err)
 	}
@@ -363,7 +354,7 @@ func TestCheckPrimes(t *testing.T) {
 }
 
 func TestNeverPrinted(t *testing.T) {
-	k := must[*pkcs8.Key](t)(pkcs8.FromSecret(hsm.Ed25519, bytes.Repeat([]byte{0xab}, 32)))
+	k := testutil.Must(pkcs8.FromSecret(hsm.Ed25519, bytes.Repeat([]byte{0xab}, 32)))(t)
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%x", "%d"} {
 		if out := fmt.Sprintf(verb, k); !strings.HasSuffix(out, "(redacted)") {
 			t.Errorf("%s prints %s", verb, out)

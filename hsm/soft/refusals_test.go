@@ -11,9 +11,8 @@ import (
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/pkcs8"
+	"github.com/trentkms/trent/internal/testutil"
 )
-
-func errOf[T any](_ T, err error) error { return err }
 
 // TestRefusals: material with a right tag that is no key, keys of other modules, and a full token.
 func TestRefusals(t *testing.T) {
@@ -38,16 +37,16 @@ func TestRefusals(t *testing.T) {
 		}
 		w, err := d.wrap(u.Type, u.Usage, nil, make([]byte, 20), public)
 		is(err, nil)
-		is(errOf(m.Load(ctx, hsm.Material{Domain: "d", Type: u.Type, Usage: u.Usage, Wrapped: w})), hsm.ErrIntegrity)
+		is(testutil.ErrOf(m.Load(ctx, hsm.Material{Domain: "d", Type: u.Type, Usage: u.Usage, Wrapped: w})), hsm.ErrIntegrity)
 	}
 	mat := hsm.Material{Domain: "d", Type: hsm.HMAC256, Usage: hsm.UseMAC}
 	mat.Blob, err = hsm.SealWrapped(mat.Type, mat.Usage, nil, nil, make([]byte, 40), d.prf)
 	is(err, nil)
-	is(errOf(m.Rewrap(ctx, mat, "d")), hsm.ErrIntegrity)
-	is(errOf(d.wrap(mat.Type, mat.Usage, make([]byte, hsm.MaxBinding+1), make([]byte, 32), nil)), hsm.ErrInvalidInput)
-	is(errOf(m.Export(ctx, mat, hsm.TransportKey{Mechanism: hsm.WrapRSAAESKWSHA1})), hsm.ErrUnsupported)
-	is(errOf(m.ExportUnder(ctx, &key{use: hsm.UseWrap}, mat)), hsm.ErrUnsupported)
-	is(errOf(m.Import(ctx, nil, hsm.WrapAESKWP, nil, "d", mat.Type, mat.Usage, nil)), hsm.ErrUnsupported)
+	is(testutil.ErrOf(m.Rewrap(ctx, mat, "d")), hsm.ErrIntegrity)
+	is(testutil.ErrOf(d.wrap(mat.Type, mat.Usage, make([]byte, hsm.MaxBinding+1), make([]byte, 32), nil)), hsm.ErrInvalidInput)
+	is(testutil.ErrOf(m.Export(ctx, mat, hsm.TransportKey{Mechanism: hsm.WrapRSAAESKWSHA1})), hsm.ErrUnsupported)
+	is(testutil.ErrOf(m.ExportUnder(ctx, &key{use: hsm.UseWrap}, mat)), hsm.ErrUnsupported)
+	is(testutil.ErrOf(m.Import(ctx, nil, hsm.WrapAESKWP, nil, "d", mat.Type, mat.Usage, nil)), hsm.ErrUnsupported)
 	left, leave := context.WithCancel(ctx)
 	defer leave()
 	is(m.change(left, func(*state) error { leave(); return nil }), hsm.ErrUnavailable)
@@ -55,7 +54,7 @@ func TestRefusals(t *testing.T) {
 		is(m.state.add(hsm.DomainID(fmt.Sprint(i)), d), nil)
 	}
 	is(m.CreateDomain(ctx, "e"), hsm.ErrUnavailable)
-	if errOf(newDomain(d.wrapKey(), nil)) == nil || errOf(newDomain(nil, d.authKey())) == nil {
+	if testutil.ErrOf(newDomain(d.wrapKey(), nil)) == nil || testutil.ErrOf(newDomain(nil, d.authKey())) == nil {
 		t.Error("half a domain key is taken")
 	}
 	if got := fmt.Sprintf("%#v", &key{typ: mat.Type, use: mat.Usage}); got != "HMAC-256 key for "+mat.Usage.String() {
@@ -70,7 +69,7 @@ func TestRecordsOfTokenFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	serial := appendRecord(nil, recordSerial, "", []byte("s"))
-	reads := func(records ...[]byte) bool { return errOf(decodeState(slices.Concat(records...))) == nil }
+	reads := func(records ...[]byte) bool { return testutil.ErrOf(decodeState(slices.Concat(records...))) == nil }
 	for _, r := range [][]byte{
 		appendRecord(nil, recordLabel, "", make([]byte, maxLabel)), appendRecord(nil, recordDomain, "d", make([]byte, 2*hsm.DomainKeySize)),
 		appendRecord(nil, recordTransport, "", (&pkcs8.Key{Type: transportType, RSA: pair}).DER()),

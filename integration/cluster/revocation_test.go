@@ -15,6 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/aws/smithy-go"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // logins are clients of every node with one set of credentials; no call is retried.
@@ -113,35 +115,35 @@ func (r *regionOf) revocable(t *testing.T) []*revocation {
 	t.Helper()
 	root := r.login(r.key, r.secret, "")
 	admin, keys := root.iam[0], root.kms[0]
-	key := *must(keys.CreateKey(ctx(t), &kms.CreateKeyInput{}))(t).KeyMetadata.Arn
+	key := *testutil.Must(keys.CreateKey(ctx(t), &kms.CreateKeyInput{}))(t).KeyMetadata.Arn
 	user := func(name string, allowed bool) *logins {
-		must(admin.CreateUser(ctx(t), &iam.CreateUserInput{UserName: &name}))(t)
+		testutil.Must(admin.CreateUser(ctx(t), &iam.CreateUserInput{UserName: &name}))(t)
 		if allowed {
-			must(admin.PutUserPolicy(ctx(t), &iam.PutUserPolicyInput{UserName: &name, PolicyName: aws.String("p"), PolicyDocument: aws.String(useAll)}))(t)
+			testutil.Must(admin.PutUserPolicy(ctx(t), &iam.PutUserPolicyInput{UserName: &name, PolicyName: aws.String("p"), PolicyDocument: aws.String(useAll)}))(t)
 		}
-		k := must(admin.CreateAccessKey(ctx(t), &iam.CreateAccessKeyInput{UserName: &name}))(t).AccessKey
+		k := testutil.Must(admin.CreateAccessKey(ctx(t), &iam.CreateAccessKeyInput{UserName: &name}))(t).AccessKey
 		return r.login(*k.AccessKeyId, *k.SecretAccessKey, "")
 	}
 	arn := func(name string) *string { return aws.String("arn:aws:iam::" + account + ":user/" + name) }
-	role := must(admin.CreateRole(ctx(t), &iam.CreateRoleInput{RoleName: aws.String("app"), AssumeRolePolicyDocument: aws.String(
+	role := testutil.Must(admin.CreateRole(ctx(t), &iam.CreateRoleInput{RoleName: aws.String("app"), AssumeRolePolicyDocument: aws.String(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"` + account + `"},"Action":"sts:AssumeRole"}]}`)}))(t).Role.Arn
 	allowRole := &iam.PutRolePolicyInput{RoleName: aws.String("app"), PolicyName: aws.String("p"), PolicyDocument: aws.String(useAll)}
-	must(admin.PutRolePolicy(ctx(t), allowRole))(t)
+	testutil.Must(admin.PutRolePolicy(ctx(t), allowRole))(t)
 	session := func(of *logins) *logins {
-		c := must(of.sts[1].AssumeRole(ctx(t), &sts.AssumeRoleInput{RoleArn: role, RoleSessionName: aws.String("s1")}))(t).Credentials
+		c := testutil.Must(of.sts[1].AssumeRole(ctx(t), &sts.AssumeRoleInput{RoleArn: role, RoleSessionName: aws.String("s1")}))(t).Credentials
 		return r.login(*c.AccessKeyId, *c.SecretAccessKey, *c.SessionToken)
 	}
 	deleted, inactive, detached, granted, named, leaver, founder, assumer := user("deleted", true), user("inactive", true), user("detached", false),
 		user("granted", false), user("named", false), user("leaver", true), user("founder", true), user("assumer", true)
 	policy := aws.String("arn:aws:iam::aws:policy/AdministratorAccess")
-	must(admin.AttachUserPolicy(ctx(t), &iam.AttachUserPolicyInput{UserName: aws.String("detached"), PolicyArn: policy}))(t)
-	grant := must(keys.CreateGrant(ctx(t), &kms.CreateGrantInput{KeyId: &key, GranteePrincipal: arn("granted"), Operations: []types.GrantOperation{types.GrantOperationEncrypt}}))(t).GrantId
-	other := *must(keys.CreateKey(ctx(t), &kms.CreateKeyInput{}))(t).KeyMetadata.Arn
+	testutil.Must(admin.AttachUserPolicy(ctx(t), &iam.AttachUserPolicyInput{UserName: aws.String("detached"), PolicyArn: policy}))(t)
+	grant := testutil.Must(keys.CreateGrant(ctx(t), &kms.CreateGrantInput{KeyId: &key, GranteePrincipal: arn("granted"), Operations: []types.GrantOperation{types.GrantOperationEncrypt}}))(t).GrantId
+	other := *testutil.Must(keys.CreateKey(ctx(t), &kms.CreateKeyInput{}))(t).KeyMetadata.Arn
 	const delegate = `{"Effect":"Allow","Principal":{"AWS":"` + account + `"},"Action":"kms:*","Resource":"*"}`
 	keyPolicy := func(more string) *kms.PutKeyPolicyInput {
 		return &kms.PutKeyPolicyInput{KeyId: &other, Policy: aws.String(`{"Version":"2012-10-17","Statement":[` + delegate + more + `]}`)}
 	}
-	must(keys.PutKeyPolicy(ctx(t), keyPolicy(`,{"Effect":"Allow","Principal":{"AWS":"`+*arn("named")+`"},"Action":"kms:Encrypt","Resource":"*"}`)))(t)
+	testutil.Must(keys.PutKeyPolicy(ctx(t), keyPolicy(`,{"Effect":"Allow","Principal":{"AWS":"`+*arn("named")+`"},"Action":"kms:Encrypt","Resource":"*"}`)))(t)
 	dropKey := func(n int, name string, of *logins) error {
 		_, err := root.iam[n].DeleteAccessKey(ctx(t), &iam.DeleteAccessKeyInput{UserName: &name, AccessKeyId: &of.id})
 		return err
@@ -179,16 +181,5 @@ func (r *regionOf) revocable(t *testing.T) []*revocation {
 			_, err := root.iam[n].DeleteRolePolicy(ctx(t), &iam.DeleteRolePolicyInput{RoleName: aws.String("app"), PolicyName: aws.String("p")})
 			return err
 		}},
-	}
-}
-
-// must returns the result of a call that must succeed.
-func must[T any](v T, err error) func(testing.TB) T {
-	return func(t testing.TB) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/trentkms/trent/integration/trenttest"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestImport: imported material is read in the form in which users have it, leaves the browser only wrapped, and works.
@@ -56,30 +57,20 @@ func TestImport(t *testing.T) {
 
 	t.Run("private keys", func(t *testing.T) { privateKeys(t, s, p) })
 	t.Run("wrapping", func(t *testing.T) { wrapping(t, p) })
-	for _, r := range must(s.Records())(t) {
+	for _, r := range testutil.Must(s.Records())(t) {
 		if text := strings.ToLower(fmt.Sprintf("%+v", r)); strings.Contains(text, "0a0a0a") {
 			t.Errorf("a record has key material: %s", text)
 		}
 	}
 }
 
-func must[T any](v T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
-}
-
 // privateKeys imports private keys from files in several formats.
 func privateKeys(t *testing.T, s *trenttest.Server, p *tab) {
 	p.t = t
-	curve := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
-	big := must(rsa.GenerateKey(rand.Reader, 2048))(t)
+	curve := testutil.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
+	big := testutil.Must(rsa.GenerateKey(rand.Reader, 2048))(t)
 	params := pem.EncodeToMemory(&pem.Block{Type: "EC PARAMETERS", Bytes: []byte{6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7}})
-	sec1 := pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: must(x509.MarshalECPrivateKey(curve))(t)})
+	sec1 := pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: testutil.Must(x509.MarshalECPrivateKey(curve))(t)})
 	for _, c := range []struct {
 		name string
 		spec types.KeySpec

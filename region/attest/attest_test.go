@@ -15,31 +15,22 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/attest"
 	"github.com/trentkms/trent/region/attest/attesttest"
 )
-
-func must[T any](t testing.TB) func(T, error) T {
-	return func(v T, err error) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
-}
 
 var image = bytes.Repeat([]byte{0xab}, 48)
 
 // TestDocuments: a document of the authority is believed, and nothing that differs in any way.
 func TestDocuments(t *testing.T) {
-	a := must[*attesttest.Authority](t)(attesttest.NewAuthority())
-	stranger := must[*attesttest.Authority](t)(attesttest.NewAuthority())
-	key := must[*rsa.PrivateKey](t)(publishedrsa.Generate(2048))
-	roots := must[*attest.Roots](t)(attest.ParseRoots(a.PEM))
+	a := testutil.Must(attesttest.NewAuthority())(t)
+	stranger := testutil.Must(attesttest.NewAuthority())(t)
+	key := testutil.Must(publishedrsa.Generate(2048))(t)
+	roots := testutil.Must(attest.ParseRoots(a.PEM))(t)
 	registers := map[int][]byte{0: image, 8: bytes.Repeat([]byte{1}, 48)}
 	document := func(by *attesttest.Authority, change func(attesttest.Payload)) []byte {
-		return must[[]byte](t)(by.Document(&key.PublicKey, registers, change))
+		return testutil.Must(by.Document(&key.PublicKey, registers, change))(t)
 	}
 
 	good := document(a, nil)
@@ -55,7 +46,7 @@ func TestDocuments(t *testing.T) {
 	set := func(member string, value any) func(attesttest.Payload) {
 		return func(p attesttest.Payload) { p[member] = value }
 	}
-	short := must[[]byte](t)(x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: new(big.Int).Rsh(key.N, 1024), E: key.E}))
+	short := testutil.Must(x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: new(big.Int).Rsh(key.N, 1024), E: key.E}))(t)
 	flipped := bytes.Clone(good)
 	flipped[len(flipped)-1] ^= 1
 	for _, c := range []struct {
@@ -101,7 +92,7 @@ func TestDocuments(t *testing.T) {
 		t.Errorf("of a TPM: %+v, %v", d, err)
 	}
 	// A key that the document brings along proves nothing, nor does an algorithm of its own choice.
-	own := must[*ecdsa.PrivateKey](t)(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))
+	own := testutil.Must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t)
 	var parts []cbor.RawMessage
 	if err := cbor.Unmarshal(good, &parts); err != nil {
 		t.Fatal(err)
@@ -111,14 +102,14 @@ func TestDocuments(t *testing.T) {
 		t.Fatal(err)
 	}
 	for header, want := range map[int]string{-35: "signature is not", -7: "ES384"} {
-		if _, err := roots.Verify(must[[]byte](t)(attesttest.Sign(own, map[int]int{1: header}, payload)), time.Now()); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := roots.Verify(testutil.Must(attesttest.Sign(own, map[int]int{1: header}, payload))(t), time.Now()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("signed by a stranger with %d: %v", header, err)
 		}
 	}
 }
 
 func TestRoots(t *testing.T) {
-	a := must[*attesttest.Authority](t)(attesttest.NewAuthority())
+	a := testutil.Must(attesttest.NewAuthority())(t)
 	for name, text := range map[string]string{
 		"nothing": "", "text": "hello", "a key": "-----BEGIN PRIVATE KEY-----\nAA==\n-----END PRIVATE KEY-----\n", "damaged": "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n",
 	} {
@@ -136,13 +127,13 @@ func TestRoots(t *testing.T) {
 
 // TestSeal: the enclave reads what is encrypted for it, whatever its length.
 func TestSeal(t *testing.T) {
-	a := must[*attesttest.Authority](t)(attesttest.NewAuthority())
-	key := must[*rsa.PrivateKey](t)(publishedrsa.Generate(2048))
-	roots := must[*attest.Roots](t)(attest.ParseRoots(a.PEM))
-	d := must[*attest.Document](t)(roots.Verify(must[[]byte](t)(a.Document(&key.PublicKey, map[int][]byte{0: image}, nil)), time.Now()))
+	a := testutil.Must(attesttest.NewAuthority())(t)
+	key := testutil.Must(publishedrsa.Generate(2048))(t)
+	roots := testutil.Must(attest.ParseRoots(a.PEM))(t)
+	d := testutil.Must(roots.Verify(testutil.Must(a.Document(&key.PublicKey, map[int][]byte{0: image}, nil))(t), time.Now()))(t)
 	for _, n := range []int{0, 1, 15, 16, 32, 200, 4096} {
 		text := bytes.Repeat([]byte{7}, n)
-		sealed := must[[]byte](t)(d.Seal(text))
+		sealed := testutil.Must(d.Seal(text))(t)
 		if got, err := attesttest.Open(key, sealed); err != nil || !bytes.Equal(got, text) {
 			t.Errorf("%d bytes: %v", n, err)
 		}
@@ -153,10 +144,10 @@ func TestSeal(t *testing.T) {
 }
 
 func FuzzVerify(f *testing.F) {
-	a := must[*attesttest.Authority](f)(attesttest.NewAuthority())
-	key := must[*rsa.PrivateKey](f)(publishedrsa.Generate(2048))
-	roots := must[*attest.Roots](f)(attest.ParseRoots(a.PEM))
-	good := must[[]byte](f)(a.Document(&key.PublicKey, map[int][]byte{0: image}, nil))
+	a := testutil.Must(attesttest.NewAuthority())(f)
+	key := testutil.Must(publishedrsa.Generate(2048))(f)
+	roots := testutil.Must(attest.ParseRoots(a.PEM))(f)
+	good := testutil.Must(a.Document(&key.PublicKey, map[int][]byte{0: image}, nil))(f)
 	f.Add(good)
 	f.Add(append([]byte{0xd2}, good...))
 	f.Add([]byte{0x84, 0x40, 0xa0, 0x40, 0x40})

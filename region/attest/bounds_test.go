@@ -13,15 +13,16 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/attest"
 	"github.com/trentkms/trent/region/attest/attesttest"
 )
 
 // TestBounds: each part of a document may be as large as documented, and no larger.
 func TestBounds(t *testing.T) {
-	a := must[*attesttest.Authority](t)(attesttest.NewAuthority())
-	roots := must[*attest.Roots](t)(attest.ParseRoots(a.PEM))
-	key := must[*rsa.PrivateKey](t)(publishedrsa.Generate(2048))
+	a := testutil.Must(attesttest.NewAuthority())(t)
+	roots := testutil.Must(attest.ParseRoots(a.PEM))(t)
+	key := testutil.Must(publishedrsa.Generate(2048))(t)
 	now := time.Now().Truncate(time.Millisecond)
 	set := func(member string, value any) func(attesttest.Payload) {
 		return func(p attesttest.Payload) { p[member] = value }
@@ -32,7 +33,7 @@ func TestBounds(t *testing.T) {
 		if n < 2048 {
 			modulus = new(big.Int).Rsh(key.N, 2048-n)
 		}
-		return must[[]byte](t)(x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: modulus.SetBit(modulus, 0, 1), E: key.E}))
+		return testutil.Must(x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: modulus.SetBit(modulus, 0, 1), E: key.E}))(t)
 	}
 	chain := func(n int) func(attesttest.Payload) {
 		return func(p attesttest.Payload) {
@@ -73,10 +74,10 @@ func TestBounds(t *testing.T) {
 		{"registers of SHA-256", set("pcrs", map[int][]byte{0: make([]byte, 32)}), set("pcrs", map[int][]byte{0: make([]byte, 33)}), "impossible"},
 		{"registers of SHA-512", set("pcrs", map[int][]byte{0: make([]byte, 64)}), set("pcrs", map[int][]byte{0: make([]byte, 65)}), "impossible"},
 	} {
-		if _, err := roots.Verify(must[[]byte](t)(a.Document(&key.PublicKey, map[int][]byte{0: image}, c.in)), now); err != nil {
+		if _, err := roots.Verify(testutil.Must(a.Document(&key.PublicKey, map[int][]byte{0: image}, c.in))(t), now); err != nil {
 			t.Errorf("%s at the bound: %v", c.name, err)
 		}
-		if _, err := roots.Verify(must[[]byte](t)(a.Document(&key.PublicKey, map[int][]byte{0: image}, c.over)), now); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := roots.Verify(testutil.Must(a.Document(&key.PublicKey, map[int][]byte{0: image}, c.over))(t), now); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s beyond the bound: %v, want %q", c.name, err, c.want)
 		}
 	}
@@ -84,10 +85,10 @@ func TestBounds(t *testing.T) {
 
 // TestRootsAreAuthorities: a file of roots is believed as a whole or not at all.
 func TestRootsAreAuthorities(t *testing.T) {
-	a := must[*attesttest.Authority](t)(attesttest.NewAuthority())
-	key := must[*rsa.PrivateKey](t)(publishedrsa.Generate(2048))
+	a := testutil.Must(attesttest.NewAuthority())(t)
+	key := testutil.Must(publishedrsa.Generate(2048))(t)
 	self := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour)}
-	der := must[[]byte](t)(x509.CreateCertificate(rand.Reader, self, self, &key.PublicKey, key))
+	der := testutil.Must(x509.CreateCertificate(rand.Reader, self, self, &key.PublicKey, key))(t)
 	for name, c := range map[string]struct{ more, want string }{
 		"a server's certificate": {"CERTIFICATE", "not that of an authority"}, "a key": {"PRIVATE KEY", "PRIVATE KEY"}, "a damaged one": {"CERTIFICATE", "certificate 2"},
 	} {
@@ -103,11 +104,11 @@ func TestRootsAreAuthorities(t *testing.T) {
 
 // TestUnreadableParts: a part of the largest size is still read, and a signature of another length is none.
 func TestUnreadableParts(t *testing.T) {
-	a := must[*attesttest.Authority](t)(attesttest.NewAuthority())
-	roots := must[*attest.Roots](t)(attest.ParseRoots(a.PEM))
-	key := must[*rsa.PrivateKey](t)(publishedrsa.Generate(2048))
+	a := testutil.Must(attesttest.NewAuthority())(t)
+	roots := testutil.Must(attest.ParseRoots(a.PEM))(t)
+	key := testutil.Must(publishedrsa.Generate(2048))(t)
 	with := func(member string, value any) []byte {
-		return must[[]byte](t)(a.Document(&key.PublicKey, map[int][]byte{0: image}, func(p attesttest.Payload) { p[member] = value }))
+		return testutil.Must(a.Document(&key.PublicKey, map[int][]byte{0: image}, func(p attesttest.Payload) { p[member] = value }))(t)
 	}
 	padded := with("nonce", nil)
 	padded[len(padded)-97]++ // the signature's length: its second number gets a leading zero

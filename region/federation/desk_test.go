@@ -15,6 +15,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/membership"
 	"github.com/trentkms/trent/region/mesh"
@@ -115,8 +116,6 @@ func (k *desk) sweep(do func() error) {
 	}
 }
 
-func errOf[T any](_ T, err error) error { return err }
-
 // other makes up a region, with this one's keys and an authority of its own, and the certificate of one of its nodes.
 func (k *desk) other(name string) (description, [][]byte) {
 	_, d, err := k.describe(k.t.Context())
@@ -164,12 +163,12 @@ func TestEveryStepCanFail(t *testing.T) {
 	token, err := parseFederationToken(text)
 	k.must(err)
 	bring := func(d description, chain [][]byte) error {
-		return errOf(k.exchange(ctx, chain, k.encode(exchangeRequest{Secret: token.Secret, Self: k.sign(d)})))
+		return testutil.ErrOf(k.exchange(ctx, chain, k.encode(exchangeRequest{Secret: token.Secret, Self: k.sign(d)})))
 	}
 	abroad := b
 	abroad.Partition = "aws-cn"
-	k.refuses("malformed request", errOf(k.exchange(ctx, chain, []byte("{"))))
-	k.refuses("description of a region", errOf(k.exchange(ctx, chain, []byte("{}"))))
+	k.refuses("malformed request", testutil.ErrOf(k.exchange(ctx, chain, []byte("{"))))
+	k.refuses("description of a region", testutil.ErrOf(k.exchange(ctx, chain, []byte("{}"))))
 	k.refuses("unknown authority", bring(b, foreign))
 	k.refuses("is of aws-cn", bring(abroad, chain))
 	k.cluster.now = k.cluster.now.Add(time.Hour)
@@ -191,20 +190,20 @@ func TestEveryStepCanFail(t *testing.T) {
 		"description of a region": {}, "eu-west-2 answered the token": {Self: k.sign(renamed)}, "under another authority": {Self: k.sign(borrowed)},
 		"in partition aws-cn": {Self: k.sign(abroad)}, "which eu-west-1 is federated with": {Self: k.sign(b), Others: []description{{}}},
 	} {
-		k.refuses(want, errOf(k.acceptable(token, &a)))
+		k.refuses(want, testutil.ErrOf(k.acceptable(token, &a)))
 	}
 	rows, err := k.acceptable(token, &exchangeAnswer{Self: k.sign(b), Others: []description{us, b, pending}})
 	k.is("2 <nil>", len(rows), err)
-	k.sweep(func() error { return errOf(k.acceptAll(ctx, rows, false)) })
-	k.refuses("authority of region eu-west-3", errOf(k.acceptAll(ctx, []fsm.OtherRegion{borrowed.row(fsm.RegionFederated, 1)}, true)))
+	k.sweep(func() error { return testutil.ErrOf(k.acceptAll(ctx, rows, false)) })
+	k.refuses("authority of region eu-west-3", testutil.ErrOf(k.acceptAll(ctx, []fsm.OtherRegion{borrowed.row(fsm.RegionFederated, 1)}, true)))
 	out, err := k.acceptAll(ctx, []fsm.OtherRegion{b.row(fsm.RegionPending, 1)}, false)
 	k.must(err)
 	k.is("federated federated false", out.Regions[0].State, stateName(k.rowOf(b.Name).State), out.OnlyTold())
 
 	greet := func(d description, others ...description) error {
-		return errOf(k.control(ctx, mesh.Identity{Region: d.Name}, k.encode(hello{Self: k.sign(d), Others: others})))
+		return testutil.ErrOf(k.control(ctx, mesh.Identity{Region: d.Name}, k.encode(hello{Self: k.sign(d), Others: others})))
 	}
-	k.refuses("malformed request", errOf(k.control(ctx, mesh.Identity{}, []byte("{"))))
+	k.refuses("malformed request", testutil.ErrOf(k.control(ctx, mesh.Identity{}, []byte("{"))))
 	k.refuses("of partition aws-cn", greet(abroad))
 	k.refuses("authority of region eu-west-3", greet(borrowed))
 	k.sweep(func() error { b.Incarnation++; return greet(b) })
@@ -215,24 +214,24 @@ func TestEveryStepCanFail(t *testing.T) {
 	k.talks[c.Name] = &talk{failed: "of before"}
 	k.sweep(func() error { return k.Confirm(ctx, c.Name) })
 	k.is("map[]", k.talks)
-	k.refuses("is pending: nothing", errOf(k.TrustRegion(ctx, c.Name, false)))
-	held(t, errOf(k.TrustRegion(ctx, b.Name, true)), "has not lost anything")
+	k.refuses("is pending: nothing", testutil.ErrOf(k.TrustRegion(ctx, c.Name, false)))
+	held(t, testutil.ErrOf(k.TrustRegion(ctx, b.Name, true)), "has not lost anything")
 	k.sweep(func() error { return k.Unfederate(ctx, c.Name) })
 	k.refuses(k.service.UnknownRegion("sa-east-1").Error(), k.Unfederate(ctx, "sa-east-1"))
-	k.sweep(func() error { return errOf(k.List(ctx)) })
+	k.sweep(func() error { return testutil.ErrOf(k.List(ctx)) })
 
 	channel := mesh.Channel{Chain: chain, Binding: []byte("binding")}
 	self := k.sign(b)
 	signature, err := k.service.SignRegion(ctx, k.node.State(), purposeMeeting, meetingStatement(meetingAsks, b.Name, us.Name, self.Description, channel.Binding))
 	k.must(err)
-	k.sweep(func() error { return errOf(k.serveMeeting(ctx, channel, k.encode(meeting{self, signature}))) })
+	k.sweep(func() error { return testutil.ErrOf(k.serveMeeting(ctx, channel, k.encode(meeting{self, signature}))) })
 
 	limit := uint64(k.cluster.now.UnixMilli()) + farAhead
-	k.refuses("too far ahead", errOf(k.Renew(ctx, limit+1)))
-	k.sweep(func() error { return errOf(k.Renew(ctx, limit)) })
-	k.must(errOf(k.Renew(ctx, limit)))
+	k.refuses("too far ahead", testutil.ErrOf(k.Renew(ctx, limit+1)))
+	k.sweep(func() error { return testutil.ErrOf(k.Renew(ctx, limit)) })
+	k.must(testutil.ErrOf(k.Renew(ctx, limit)))
 	k.is(fmt.Sprint(limit), k.node.State().Region().Incarnation())
-	k.sweep(func() error { return errOf(k.TrustRegion(ctx, b.Name, true)) })
+	k.sweep(func() error { return testutil.ErrOf(k.TrustRegion(ctx, b.Name, true)) })
 }
 
 // TestWhoStillHasToForget: what the operator and the log are told while the regions forget a lost one, one after the other.
@@ -332,7 +331,7 @@ func TestWhoStillHasToForget(t *testing.T) {
 func TestWhenRegionsTalk(t *testing.T) {
 	k := newDesk(t)
 	const name = "eu-west-1" // unknown to the link: every attempt fails at once
-	failure := errOf(k.wire.Control(t.Context(), name, nil)).Error()
+	failure := testutil.ErrOf(k.wire.Control(t.Context(), name, nil)).Error()
 	for i, c := range []struct {
 		talk    talk
 		pending bool

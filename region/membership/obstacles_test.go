@@ -12,6 +12,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/envelope"
 	"github.com/trentkms/trent/region/membership"
@@ -35,11 +36,11 @@ func TestObstaclesToRotation(t *testing.T) {
 		return membership.New(region.New(region.Config{Partition: "aws", Region: s.Region, Cluster: s, HSM: module}), n.Node, n.Wire)
 	}
 	sharing, modest := with(shared{n.Module}), with(onlySHA1{n.Module})
-	s.must(errOf(membership.KeepPlace(sharing, ctx)))
+	s.must(testutil.ErrOf(membership.KeepPlace(sharing, ctx)))
 	info, err := modest.AddRecoveryKey(ctx, s.publicKey())
 	s.must(err)
 	s.is("true", s.State().RecoveryKey(info.Name).Mechanism == uint8(hsm.WrapOAEPSHA1))
-	s.must(errOf(modest.RotateDomainKey(ctx, membership.RotationRequest{DestroyOld: true, RecoveryKey: s.publicKey()})))
+	s.must(testutil.ErrOf(modest.RotateDomainKey(ctx, membership.RotationRequest{DestroyOld: true, RecoveryKey: s.publicKey()})))
 	plan, err := s.m.RotateDomainKey(ctx, membership.RotationRequest{})
 	s.is("[a rotation to version 2 is under way (spreading)] false <nil>", plan.Blocked, plan.Started, err)
 
@@ -81,16 +82,16 @@ func TestNodeSaysWhatItLacks(t *testing.T) {
 	s, ctx := newStepper(t), t.Context()
 	n, domain := s.Nodes[0], s.m.ActiveDomain()
 	s.turn = 1
-	s.is("true", errors.Is(errOf(s.m.SetBackTime(ctx, true)), errPlanted))
+	s.is("true", errors.Is(testutil.ErrOf(s.m.SetBackTime(ctx, true)), errPlanted))
 	s.refuses(cluster.ErrNoSuchMember.Error(), s.m.Member("n2"))
-	s.refuses(cluster.ErrNoSuchMember.Error(), errOf(s.m.AskNode(ctx, "n2", "members", nil)))
-	s.needs(func() error { return errOf(s.m.ListenerCertificate(ctx, []string{"localhost"})) }, "DomainPRF")
-	s.needs(func() error { return errOf(membership.IssueCertificate(s.m, ctx, "n2", nil)) }, "DomainPRF")
+	s.refuses(cluster.ErrNoSuchMember.Error(), testutil.ErrOf(s.m.AskNode(ctx, "n2", "members", nil)))
+	s.needs(func() error { return testutil.ErrOf(s.m.ListenerCertificate(ctx, []string{"localhost"})) }, "DomainPRF")
+	s.needs(func() error { return testutil.ErrOf(membership.IssueCertificate(s.m, ctx, "n2", nil)) }, "DomainPRF")
 	over, end := context.WithCancel(ctx)
 	end()
 	s.refuses(context.Canceled.Error(), membership.New(n.Service, n.Node, s.Prepare("n2", nil).Wire).AwaitCertificate(over))
 	s.m.SetLevel(fsm.MaxLevel() + 1)
-	s.must(errOf(membership.KeepPlace(s.m, ctx)))
+	s.must(testutil.ErrOf(membership.KeepPlace(s.m, ctx)))
 	s.is("1", s.State().Node("n1").FeatureLevel-fsm.MaxLevel())
 
 	key, err := ecdh.X25519().NewPrivateKey(bytes.Repeat([]byte{1}, 32))
@@ -100,7 +101,7 @@ func TestNodeSaysWhatItLacks(t *testing.T) {
 	for want, content := range map[string][]byte{"cannot sign": der, "the node's key: ": {1}} {
 		sealed, err := envelope.SealSecret(ctx, region.ModulePRF(n.Module, domain), []byte("node-key\x00n1"), content)
 		s.must(err)
-		s.refuses(want, errOf(membership.OpenNode(ctx, n.Module, "n1", &membership.NodeFile{Domain: domain, Key: sealed})))
+		s.refuses(want, testutil.ErrOf(membership.OpenNode(ctx, n.Module, "n1", &membership.NodeFile{Domain: domain, Key: sealed})))
 	}
-	s.refuses("x509", errOf(membership.SealNode(ctx, n.Module, domain, n.Wire.Credentials(), nil)))
+	s.refuses("x509", testutil.ErrOf(membership.SealNode(ctx, n.Module, domain, n.Wire.Credentials(), nil)))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/membership"
 	"github.com/trentkms/trent/region/regiontest"
@@ -62,23 +63,21 @@ func newStepper(t *testing.T) *stepper {
 	l.Until("the node leads", func() bool { _, ok := n.Node.Leading(); return ok })
 	s := &stepper{Cluster: n.Node, Lab: l, module: n.Module.(*hsmtest.Faulty), now: n.Node.Now(), saving: errPlanted}
 	s.m = membership.New(region.New(region.Config{Partition: "aws", Region: l.Region, Cluster: s, HSM: n.Module}), n.Node, n.Wire)
-	s.refuses("not initialized", errOf(s.m.EnsureAuthority(ctx)))
-	s.refuses("not initialized", errOf(s.m.RotateDomainKey(ctx, membership.RotationRequest{})))
-	s.refuses("not initialized", errOf(s.m.SetBackTime(ctx, true)))
+	s.refuses("not initialized", testutil.ErrOf(s.m.EnsureAuthority(ctx)))
+	s.refuses("not initialized", testutil.ErrOf(s.m.RotateDomainKey(ctx, membership.RotationRequest{})))
+	s.refuses("not initialized", testutil.ErrOf(s.m.SetBackTime(ctx, true)))
 	s.must(n.Service.Initialize(ctx, region.InitConfig{ClusterID: "cluster-1", Account: "111122223333", AccessKeyID: "AKIAROOT", Secret: shape.NewSecret(bytes.Repeat([]byte("s"), 40))}))
-	s.needs(func() error { return errOf(s.m.EnsureAuthority(ctx)) }, "DomainPRF", "Random")
+	s.needs(func() error { return testutil.ErrOf(s.m.EnsureAuthority(ctx)) }, "DomainPRF", "Random")
 	membership.SaveWith(s.m, func(context.Context, *transport.Credentials, crypto.Signer) error { return s.saving })
 	s.refuses("save the certificate", membership.KeepCertificate(s.m, ctx))
 	s.is("true false", n.Wire.Credentials() == nil, membership.Lost(s.m))
 	s.saving = nil
 	s.sweep(func() error { return membership.KeepCertificate(s.m, ctx) })
-	place := func() error { return errOf(membership.KeepPlace(s.m, ctx)) }
+	place := func() error { return testutil.ErrOf(membership.KeepPlace(s.m, ctx)) }
 	s.needs(place, "Transport")
 	s.sweep(place)
 	return s
 }
-
-func errOf[T any](_ T, err error) error { return err }
 
 func (s *stepper) must(err error) {
 	s.T.Helper()
@@ -134,7 +133,7 @@ func (s *stepper) needs(do func() error, methods ...string) {
 func (s *stepper) call(peer, method string, in any) error {
 	b, err := json.Marshal(in)
 	s.must(err)
-	return errOf(s.m.Call(s.T.Context(), peer, method, b))
+	return testutil.ErrOf(s.m.Call(s.T.Context(), peer, method, b))
 }
 
 func (s *stepper) publicKey() []byte {
@@ -152,13 +151,13 @@ func TestRotationStepByStep(t *testing.T) {
 	var plan membership.RotationPlan
 	rotate := func(in membership.RotationRequest) (err error) { plan, err = m.RotateDomainKey(ctx, in); return err }
 	step := func() error { return membership.RotationStep(m, ctx) }
-	s.refuses("not a public key", errOf(m.AddRecoveryKey(ctx, []byte{1})))
+	s.refuses("not a public key", testutil.ErrOf(m.AddRecoveryKey(ctx, []byte{1})))
 	s.refuses("not a public key", rotate(membership.RotationRequest{RecoveryKey: []byte{1}}))
 	s.refuses("no domain key version is to be destroyed", s.call("n1", "destroy-domain-keys", nil))
 	s.module.Inject(hsmtest.Fault{Method: "ExportDomain", Err: hsm.ErrUnsupported})
-	s.refuses("allow_oaep_sha1_transport", errOf(m.AddRecoveryKey(ctx, old)))
+	s.refuses("allow_oaep_sha1_transport", testutil.ErrOf(m.AddRecoveryKey(ctx, old)))
 	s.module.Heal()
-	s.sweep(func() error { return errOf(m.AddRecoveryKey(ctx, old)) })
+	s.sweep(func() error { return testutil.ErrOf(m.AddRecoveryKey(ctx, old)) })
 	s.must(rotate(membership.RotationRequest{RecoveryKey: old}))
 	s.is("[n1] [1] false [recovery key "+plan.RecoveryKeys[0]+" is registered already]", plan.Nodes, plan.Older, plan.Started, plan.Blocked)
 	s.module.Inject(hsmtest.Fault{Method: "ExportDomain", Skip: 1, Times: 1})
@@ -173,8 +172,8 @@ func TestRotationStepByStep(t *testing.T) {
 	s.must(err)
 	s.is("2 false n2 true", len(all), all[0].Pending, all[1].ID, all[1].Pending)
 	s.sweep(func() error { return rotate(membership.RotationRequest{DestroyOld: true, RecoveryKey: next}) })
-	s.refuses("under way", errOf(m.AddRecoveryKey(ctx, s.publicKey())))
-	s.must(errOf(m.AddRecoveryKey(ctx, old))) // it is known
+	s.refuses("under way", testutil.ErrOf(m.AddRecoveryKey(ctx, s.publicKey())))
+	s.must(testutil.ErrOf(m.AddRecoveryKey(ctx, old))) // it is known
 	s.refuses("no domain key version is to be destroyed", s.call("n1", "destroy-domain-keys", nil))
 	fresh := hsm.DomainID(s.State().DomainKey(2).ID)
 	s.must(s.module.DestroyDomain(ctx, fresh))
@@ -213,7 +212,7 @@ func TestRotationStepByStep(t *testing.T) {
 // TestAdmissionStepByStep: what the leader refuses of a node that joins, and what the node refuses of the answer.
 func TestAdmissionStepByStep(t *testing.T) {
 	s, ctx := newStepper(t), t.Context()
-	s.sweep(func() error { return errOf(s.m.ListenerCertificate(ctx, []string{"localhost"})) })
+	s.sweep(func() error { return testutil.ErrOf(s.m.ListenerCertificate(ctx, []string{"localhost"})) })
 	var text string
 	create := func() (err error) { text, _, err = s.m.NewToken(ctx, time.Hour); return err }
 	s.needs(create, "Random")
@@ -224,7 +223,7 @@ func TestAdmissionStepByStep(t *testing.T) {
 	s.must(err)
 	in := membership.JoinRequest{Secret: token.Secret(), NodeID: "n2", Address: s.Prepare("n2", nil).Wire.Advertise(), Region: s.Region, HSM: "another", AllowMixed: true}
 	join := func() error { return s.call("n1", "join", in) }
-	s.refuses(errOf(transport.RequestKey(nil)).Error(), join())
+	s.refuses(testutil.ErrOf(transport.RequestKey(nil)).Error(), join())
 	in.Request, err = transport.NewRequest(key)
 	s.must(err)
 	s.refuses("older version", join())
@@ -237,19 +236,19 @@ func TestAdmissionStepByStep(t *testing.T) {
 	s.sweep(func() error { return s.call("n2", "announce", said) })
 	_, cfg := s.State().Config()
 	s.is(said.Address+" "+said.Address+" Nonvoter", s.State().Node("n2").Address, cfg.Servers[1].Address, cfg.Servers[1].Suffrage)
-	s.refuses(errOf(transport.RequestKey(nil)).Error(), s.call("n2", "renew", nil))
+	s.refuses(testutil.ErrOf(transport.RequestKey(nil)).Error(), s.call("n2", "renew", nil))
 
 	c, err := membership.IssueCertificate(s.m, ctx, "n2", in.Request)
 	s.must(err)
 	take := func(token transport.JoinToken, node, clusterID string, cert []byte) error {
 		a := membership.JoinAnswer{ClusterID: clusterID}
 		a.Cert, a.Authorities = cert, c.Authorities
-		return errOf(membership.Take(&membership.Joining{Token: token, NodeID: node, Key: key}, ctx, &a))
+		return testutil.ErrOf(membership.Take(&membership.Joining{Token: token, NodeID: node, Key: key}, ctx, &a))
 	}
 	s.refuses("x509", take(token, "n2", "cluster-1", nil))
 	s.refuses("not for this node", take(transport.JoinToken{}, "n2", "cluster-1", c.Cert))
 	s.refuses("not for this node", take(token, "n3", "cluster-1", c.Cert))
 	s.refuses("not for this node", take(token, "n2", "cluster-2", c.Cert))
 	s.refuses("no active domain key", take(token, "n2", "cluster-1", c.Cert))
-	s.refuses("version 9, which the region does not have", errOf(membership.OpenAuthority(s.m, ctx, s.State(), &fsm.Authority{Domain: 9})))
+	s.refuses("version 9, which the region does not have", testutil.ErrOf(membership.OpenAuthority(s.m, ctx, s.State(), &fsm.Authority{Domain: 9})))
 }

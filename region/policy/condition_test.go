@@ -128,10 +128,10 @@ func TestConditionLogic(t *testing.T) {
 		both("synonym", `{"StringEquals": {"kms:CustomerMasterKeySpec": "RSA_2048"}}`, true, "kms:KeySpec=RSA_2048"),
 		both("synonym", `{"StringEquals": {"kms:CustomerMasterKeyUsage": "SIGN_VERIFY"}}`, true, "kms:KeyUsage=SIGN_VERIFY"),
 		both("colons in the variable part", `{"Null": {"kms:EncryptionContext:aws:ses:rule-name": false}}`, true, "kms:EncryptionContext:aws:ses:rule-name=r"),
-		both("ATT-07 0x in the policy", `{"StringEqualsIgnoreCase": {"kms:RecipientAttestation:PCR1": "0xABC"}}`, true, "kms:RecipientAttestation:PCR1=abc"),
-		both("ATT-07 0x in the policy", `{"StringEqualsIgnoreCase": {"kms:RecipientAttestation:ImageSha384": ["1", "0XABC"]}}`, true, "kms:RecipientAttestation:ImageSha384=abc"),
-		both("ATT-07 elsewhere 0x counts", `{"StringEquals": {"aws:userid": "0xabc"}}`, false, "aws:userid=abc"),
-		both("ATT-07 other register", `{"StringEquals": {"kms:RecipientAttestation:PCR1": "abc"}}`, false, "kms:RecipientAttestation:PCR2=abc"),
+		both("0x in the policy", `{"StringEqualsIgnoreCase": {"kms:RecipientAttestation:PCR1": "0xABC"}}`, true, "kms:RecipientAttestation:PCR1=abc"),
+		both("0x in the policy", `{"StringEqualsIgnoreCase": {"kms:RecipientAttestation:ImageSha384": ["1", "0XABC"]}}`, true, "kms:RecipientAttestation:ImageSha384=abc"),
+		both("elsewhere 0x counts", `{"StringEquals": {"aws:userid": "0xabc"}}`, false, "aws:userid=abc"),
+		both("other register", `{"StringEquals": {"kms:RecipientAttestation:PCR1": "abc"}}`, false, "kms:RecipientAttestation:PCR2=abc"),
 	}
 	for _, test := range tests {
 		test.run(t)
@@ -147,50 +147,50 @@ func TestAbsentKeys(t *testing.T) {
 			continue
 		}
 		c := `": {"x:absent": "` + values[op.family] + `"}}`
-		both(""+op.name, `{"`+op.name+c, op.negated).run(t)
-		both(""+op.name, `{"`+op.name+`IfExists`+c, true).run(t)
-		both("SET-04 "+op.name, `{"ForAllValues:`+op.name+c, true).run(t)
-		both("SET-03 "+op.name, `{"ForAnyValue:`+op.name+c, false).run(t)
+		both(op.name, `{"`+op.name+c, op.negated).run(t)
+		both(op.name, `{"`+op.name+`IfExists`+c, true).run(t)
+		both("all values "+op.name, `{"ForAllValues:`+op.name+c, true).run(t)
+		both("any value "+op.name, `{"ForAnyValue:`+op.name+c, false).run(t)
 		both("with all values", `{"ForAllValues:`+op.name+`IfExists`+c, true).run(t)
-		conditionCase{"meets SET-03", `{"ForAnyValue:` + op.name + `IfExists` + c, nil, false, true}.run(t)
+		conditionCase{"any value, if it exists", `{"ForAnyValue:` + op.name + `IfExists` + c, nil, false, true}.run(t)
 	}
 	both("present", `{"StringEqualsIfExists": {"x:a": "1"}}`, false, "x:a=2").run(t)
 	both("present", `{"StringEqualsIfExists": {"x:a": "1"}}`, true, "x:a=1").run(t)
 	both("present, negated", `{"StringNotEqualsIfExists": {"x:a": "1"}}`, false, "x:a=1").run(t)
 }
 
-func TestSetOperatorsSET(t *testing.T) {
+func TestSetOperators(t *testing.T) {
 	const keys = "kms:EncryptionContextKeys"
 	tests := []conditionCase{
-		both("SET-03 one matches", `{"ForAnyValue:StringEquals": {"aws:TagKeys": ["a", "b"]}}`, true, "aws:TagKeys=x", "aws:TagKeys=b"),
-		both("SET-03 none matches", `{"ForAnyValue:StringEquals": {"aws:TagKeys": ["a", "b"]}}`, false, "aws:TagKeys=x", "aws:TagKeys=y"),
-		both("SET-03 negated: one matches none", `{"ForAnyValue:StringNotEquals": {"aws:TagKeys": ["a", "b"]}}`, true, "aws:TagKeys=a", "aws:TagKeys=y"),
-		both("SET-03 negated: all match", `{"ForAnyValue:StringNotEquals": {"aws:TagKeys": ["a", "b"]}}`, false, "aws:TagKeys=a", "aws:TagKeys=b"),
-		both("SET-04 all match", `{"ForAllValues:StringEquals": {"aws:TagKeys": ["a", "b"]}}`, true, "aws:TagKeys=a", "aws:TagKeys=b"),
-		both("SET-04 one does not", `{"ForAllValues:StringEquals": {"aws:TagKeys": ["a", "b"]}}`, false, "aws:TagKeys=a", "aws:TagKeys=x"),
-		both("SET-04 negated: none matches", `{"ForAllValues:StringNotEquals": {"aws:TagKeys": ["a"]}}`, true, "aws:TagKeys=x", "aws:TagKeys=y"),
-		both("SET-04 negated: one matches", `{"ForAllValues:StringNotEquals": {"aws:TagKeys": ["a"]}}`, false, "aws:TagKeys=x", "aws:TagKeys=a"),
-		both("SET-06 single-valued", `{"ForAnyValue:StringEquals": {"kms:CallerAccount": "1"}}`, true, "kms:CallerAccount=1"),
-		both("SET-06 single-valued", `{"ForAllValues:StringEquals": {"kms:CallerAccount": "1"}}`, false, "kms:CallerAccount=2"),
+		both("any value: one matches", `{"ForAnyValue:StringEquals": {"aws:TagKeys": ["a", "b"]}}`, true, "aws:TagKeys=x", "aws:TagKeys=b"),
+		both("any value: none matches", `{"ForAnyValue:StringEquals": {"aws:TagKeys": ["a", "b"]}}`, false, "aws:TagKeys=x", "aws:TagKeys=y"),
+		both("any value: negated: one matches none", `{"ForAnyValue:StringNotEquals": {"aws:TagKeys": ["a", "b"]}}`, true, "aws:TagKeys=a", "aws:TagKeys=y"),
+		both("any value: negated: all match", `{"ForAnyValue:StringNotEquals": {"aws:TagKeys": ["a", "b"]}}`, false, "aws:TagKeys=a", "aws:TagKeys=b"),
+		both("all values: all match", `{"ForAllValues:StringEquals": {"aws:TagKeys": ["a", "b"]}}`, true, "aws:TagKeys=a", "aws:TagKeys=b"),
+		both("all values: one does not", `{"ForAllValues:StringEquals": {"aws:TagKeys": ["a", "b"]}}`, false, "aws:TagKeys=a", "aws:TagKeys=x"),
+		both("all values: negated: none matches", `{"ForAllValues:StringNotEquals": {"aws:TagKeys": ["a"]}}`, true, "aws:TagKeys=x", "aws:TagKeys=y"),
+		both("all values: negated: one matches", `{"ForAllValues:StringNotEquals": {"aws:TagKeys": ["a"]}}`, false, "aws:TagKeys=x", "aws:TagKeys=a"),
+		both("single-valued", `{"ForAnyValue:StringEquals": {"kms:CallerAccount": "1"}}`, true, "kms:CallerAccount=1"),
+		both("single-valued", `{"ForAllValues:StringEquals": {"kms:CallerAccount": "1"}}`, false, "kms:CallerAccount=2"),
 		// Without prefix: closed in both effects.
-		{"SET-07 some match", `{"StringEquals": {"aws:TagKeys": "a"}}`, []string{"aws:TagKeys=a", "aws:TagKeys=x"}, false, true},
-		both("SET-07 all match", `{"StringEquals": {"aws:TagKeys": ["a", "b"]}}`, true, "aws:TagKeys=a", "aws:TagKeys=b"),
-		both("SET-07 none matches", `{"StringEquals": {"aws:TagKeys": "a"}}`, false, "aws:TagKeys=x", "aws:TagKeys=y"),
-		both("SET-07 none", `{"StringEquals": {"aws:TagKeys": "a"}}`, false),
-		{"SET-07 negated, some match", `{"StringNotEquals": {"aws:TagKeys": "a"}}`, []string{"aws:TagKeys=a", "aws:TagKeys=x"}, false, true},
-		{"SET-07 negated, none", `{"StringNotEquals": {"aws:TagKeys": "a"}}`, nil, false, true},
-		both("SET-07 IfExists, none", `{"StringEqualsIfExists": {"aws:TagKeys": "a"}}`, true),
+		{"no set operator: some match", `{"StringEquals": {"aws:TagKeys": "a"}}`, []string{"aws:TagKeys=a", "aws:TagKeys=x"}, false, true},
+		both("no set operator: all match", `{"StringEquals": {"aws:TagKeys": ["a", "b"]}}`, true, "aws:TagKeys=a", "aws:TagKeys=b"),
+		both("no set operator: none matches", `{"StringEquals": {"aws:TagKeys": "a"}}`, false, "aws:TagKeys=x", "aws:TagKeys=y"),
+		both("no set operator: none", `{"StringEquals": {"aws:TagKeys": "a"}}`, false),
+		{"no set operator: negated, some match", `{"StringNotEquals": {"aws:TagKeys": "a"}}`, []string{"aws:TagKeys=a", "aws:TagKeys=x"}, false, true},
+		{"no set operator: negated, none", `{"StringNotEquals": {"aws:TagKeys": "a"}}`, nil, false, true},
+		both("no set operator: IfExists, none", `{"StringEqualsIfExists": {"aws:TagKeys": "a"}}`, true),
 		// Idioms.
-		both("SET-08 a", `{"StringEquals": {"kms:EncryptionContext:A": "x"}, "ForAllValues:StringEquals": {"`+keys+`": ["A"]}}`, true, "kms:EncryptionContext:A=x", keys+"=A"),
-		both("SET-08 a", `{"StringEquals": {"kms:EncryptionContext:A": "x"}, "ForAllValues:StringEquals": {"`+keys+`": ["A"]}}`, false, "kms:EncryptionContext:A=x", keys+"=A", keys+"=B"),
-		both("SET-08 a", `{"StringEquals": {"kms:EncryptionContext:A": "x"}, "ForAllValues:StringEquals": {"`+keys+`": ["A"]}}`, false),
-		both("SET-08 b", `{"Null": {"`+keys+`": false}}`, true, keys+"=A"),
-		both("SET-08 b", `{"Null": {"`+keys+`": false}}`, false),
-		both("SET-08 c", `{"ForAnyValue:StringEquals": {"`+keys+`": "AppName"}}`, false, keys+"=appname"),
-		both("SET-08 c", `{"ForAnyValue:StringEquals": {"`+keys+`": "AppName"}}`, true, keys+"=AppName"),
-		both("SET-08 e", `{"ForAllValues:StringLike": {"kms:ResourceAliases": "alias/*Test*"}, "ForAnyValue:StringLike": {"kms:ResourceAliases": "alias/*Test*"}}`, true, "kms:ResourceAliases=alias/Test1", "kms:ResourceAliases=alias/MyTest"),
-		both("SET-08 e", `{"ForAllValues:StringLike": {"kms:ResourceAliases": "alias/*Test*"}, "ForAnyValue:StringLike": {"kms:ResourceAliases": "alias/*Test*"}}`, false, "kms:ResourceAliases=alias/Test1", "kms:ResourceAliases=alias/prod"),
-		both("SET-08 e", `{"ForAllValues:StringLike": {"kms:ResourceAliases": "alias/*Test*"}, "ForAnyValue:StringLike": {"kms:ResourceAliases": "alias/*Test*"}}`, false),
+		both("exactly this context", `{"StringEquals": {"kms:EncryptionContext:A": "x"}, "ForAllValues:StringEquals": {"`+keys+`": ["A"]}}`, true, "kms:EncryptionContext:A=x", keys+"=A"),
+		both("exactly this context", `{"StringEquals": {"kms:EncryptionContext:A": "x"}, "ForAllValues:StringEquals": {"`+keys+`": ["A"]}}`, false, "kms:EncryptionContext:A=x", keys+"=A", keys+"=B"),
+		both("exactly this context", `{"StringEquals": {"kms:EncryptionContext:A": "x"}, "ForAllValues:StringEquals": {"`+keys+`": ["A"]}}`, false),
+		both("some context", `{"Null": {"`+keys+`": false}}`, true, keys+"=A"),
+		both("some context", `{"Null": {"`+keys+`": false}}`, false),
+		both("case of context keys", `{"ForAnyValue:StringEquals": {"`+keys+`": "AppName"}}`, false, keys+"=appname"),
+		both("case of context keys", `{"ForAnyValue:StringEquals": {"`+keys+`": "AppName"}}`, true, keys+"=AppName"),
+		both("only such aliases, and one at least", `{"ForAllValues:StringLike": {"kms:ResourceAliases": "alias/*Test*"}, "ForAnyValue:StringLike": {"kms:ResourceAliases": "alias/*Test*"}}`, true, "kms:ResourceAliases=alias/Test1", "kms:ResourceAliases=alias/MyTest"),
+		both("only such aliases, and one at least", `{"ForAllValues:StringLike": {"kms:ResourceAliases": "alias/*Test*"}, "ForAnyValue:StringLike": {"kms:ResourceAliases": "alias/*Test*"}}`, false, "kms:ResourceAliases=alias/Test1", "kms:ResourceAliases=alias/prod"),
+		both("only such aliases, and one at least", `{"ForAllValues:StringLike": {"kms:ResourceAliases": "alias/*Test*"}, "ForAnyValue:StringLike": {"kms:ResourceAliases": "alias/*Test*"}}`, false),
 		// Colliding pairs on a single-valued key: all in an Allow, any in a Deny.
 		{"collision", `{"StringEquals": {"kms:EncryptionContext:a": "x"}}`, []string{"kms:EncryptionContext:A=x", "kms:EncryptionContext:a=y"}, false, true},
 		{"any value", `{"ForAnyValue:StringEquals": {"kms:EncryptionContext:a": "x"}}`, []string{"kms:EncryptionContext:A=x", "kms:EncryptionContext:a=y"}, false, true},
@@ -246,7 +246,7 @@ func TestVoid(t *testing.T) {
 	}
 }
 
-func TestVariablesInConditionsVAR(t *testing.T) {
+func TestVariablesInConditions(t *testing.T) {
 	tests := []conditionCase{
 		both("a whole value", `{"StringEquals": {"kms:EncryptionContext:user": "${aws:username}"}}`, true, "aws:username=bob", "kms:EncryptionContext:user=bob"),
 		both("a whole value", `{"StringEquals": {"kms:EncryptionContext:user": "${aws:username}"}}`, false, "aws:username=bob", "kms:EncryptionContext:user=alice"),
@@ -319,7 +319,7 @@ func TestRestrictedKeys(t *testing.T) {
 		{"aliases", "kms:Encrypt", `"kms:ResourceAliases": "alias/x"`, Resource{Type: ResourceKey}, false, true},
 		{"request alias", "kms:Encrypt", `"kms:RequestAlias": "alias/x"`, Resource{Type: ResourceKey}, true, true},
 		{"request alias of an administrative operation", "kms:EnableKey", `"kms:RequestAlias": "alias/x"`, Resource{Type: ResourceKey}, false, false},
-		{"GLB-01 global", "kms:GenerateRandom", `"aws:SourceIp": "192.0.2.1"`, Resource{Type: ResourceNone}, false, true},
+		{"global", "kms:GenerateRandom", `"aws:SourceIp": "192.0.2.1"`, Resource{Type: ResourceNone}, false, true},
 	}
 	for _, test := range tests {
 		statement := `"Effect": "Allow", "Action": "kms:*", "Resource": "*", "Condition": {"StringEquals": {` + test.condition + `}}`

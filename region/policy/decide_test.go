@@ -64,14 +64,14 @@ func (s scene) run(t *testing.T) {
 	}
 }
 
-func TestAlgorithmEV03(t *testing.T) {
+func TestAlgorithm(t *testing.T) {
 	alice, app := user(accountK, "alice"), session(accountK, "app", "s1")
 	scenes := []scene{
 		// Nothing without a statement.
-		{rule: "AUTH-05 root without statement", caller: root(accountK), key: toAlice, want: ImplicitDeny, by: ResourceBasedPolicy},
+		{rule: "root without statement", caller: root(accountK), key: toAlice, want: ImplicitDeny, by: ResourceBasedPolicy},
 		{rule: "root by the account statement", caller: root(accountK), key: toAccountK, want: Allowed, by: ResourceBasedPolicy},
 		{rule: "root by everybody", caller: root(accountK), key: toAll, want: Allowed, by: ResourceBasedPolicy},
-		{rule: "AUTH-05 user without anything", caller: alice, key: toAccountX, want: ImplicitDeny, by: ResourceBasedPolicy},
+		{rule: "user without anything", caller: alice, key: toAccountX, want: ImplicitDeny, by: ResourceBasedPolicy},
 		// Delegation.
 		{rule: "delegation without identity policy", caller: alice, key: toAccountK, want: ImplicitDeny, by: IdentityBasedPolicy},
 		{rule: "delegation with identity policy", caller: alice, key: toAccountK, identity: allowUse, want: Allowed, by: IdentityBasedPolicy},
@@ -119,8 +119,8 @@ func TestAlgorithmEV03(t *testing.T) {
 	}
 }
 
-// TestIdentityAllowEV04: what each kind of caller needs on its own side.
-func TestIdentityAllowEV04(t *testing.T) {
+// TestIdentityAllow: what each kind of caller needs on its own side.
+func TestIdentityAllow(t *testing.T) {
 	alice, app := user(accountK, "alice"), session(accountK, "app", "s1")
 	guest, byRoot := federated(accountK, "guest", "alice"), federated(accountK, "guest", "")
 	key := toAccountK
@@ -156,8 +156,8 @@ func TestIdentityAllowEV04(t *testing.T) {
 	wantOutcome(t, sessions, Allowed)
 }
 
-// TestCapsEV05: which implicit denies limit a direct Allow, by how the key policy names the caller.
-func TestCapsEV05(t *testing.T) {
+// TestCaps: which implicit denies limit a direct Allow, by how the key policy names the caller.
+func TestCaps(t *testing.T) {
 	alice, app, guest := user(accountK, "alice"), session(accountK, "app", "s1"), federated(accountK, "guest", "alice")
 	tests := []struct {
 		row                 string
@@ -209,8 +209,8 @@ func TestCapsEV05(t *testing.T) {
 	scene{rule: "role named and delegated, identity allows within the boundary", caller: app, key: toApp + "," + toAccountK, identity: allowUse, boundary: allowUse, want: Allowed, by: ResourceBasedPolicy}.run(t)
 }
 
-// TestCrossAccountXA: both sides are needed, and only some operations work at all.
-func TestCrossAccountXA(t *testing.T) {
+// TestCrossAccount: both sides are needed, and only some operations work at all.
+func TestCrossAccount(t *testing.T) {
 	carol, app := user(accountX, "carol"), session(accountX, "app", "s1")
 	scenes := []scene{
 		{rule: "key policy names the account only", caller: carol, key: toAccountX, want: ImplicitDeny, by: IdentityBasedPolicy},
@@ -218,13 +218,13 @@ func TestCrossAccountXA(t *testing.T) {
 		{rule: "both", caller: carol, key: toAccountX, identity: allowUse, want: Allowed, by: IdentityBasedPolicy},
 		{rule: "role named, no identity policy", caller: app, key: toXRole, want: ImplicitDeny, by: IdentityBasedPolicy},
 		{rule: "role named, identity policy", caller: app, key: toXRole, identity: allowUse, want: Allowed, by: IdentityBasedPolicy},
-		{rule: "XAC-03 other role", caller: session(accountX, "other", "s"), key: toXRole, identity: allowAll, want: ImplicitDeny, by: ResourceBasedPolicy},
-		{rule: "XAC-02 boundary", caller: carol, key: toAccountX, identity: allowUse, boundary: allowOther, want: ImplicitDeny, by: PermissionsBoundary},
+		{rule: "another account: other role", caller: session(accountX, "other", "s"), key: toXRole, identity: allowAll, want: ImplicitDeny, by: ResourceBasedPolicy},
+		{rule: "another account: boundary", caller: carol, key: toAccountX, identity: allowUse, boundary: allowOther, want: ImplicitDeny, by: PermissionsBoundary},
 		{rule: "root of the other account", caller: root(accountX), key: toAccountX, want: Allowed, by: RootUser},
 		{rule: "root of the other account, not named", caller: root(accountX), key: toAccountK, want: ImplicitDeny, by: ResourceBasedPolicy},
 		{rule: "Deny in the identity policy", caller: carol, key: toAccountX, identity: allowAll + "," + denyUse, want: ExplicitDeny, by: IdentityBasedPolicy},
 		{rule: "Deny in the key policy", caller: carol, key: toAccountX + "," + denyAll, identity: allowAll, want: ExplicitDeny, by: ResourceBasedPolicy},
-		{rule: "AE-02 no such key", caller: carol, identity: allowAll, want: ImplicitDeny, by: ResourceBasedPolicy},
+		{rule: "another account: no such key", caller: carol, identity: allowAll, want: ImplicitDeny, by: ResourceBasedPolicy},
 	}
 	for _, s := range scenes {
 		s.run(t)
@@ -284,7 +284,7 @@ func TestEveryPermission(t *testing.T) {
 	}
 }
 
-func TestServicesEV03(t *testing.T) {
+func TestServices(t *testing.T) {
 	ses := service("ses.amazonaws.com")
 	scenes := []scene{
 		{rule: "named", caller: ses, key: toSES, want: Allowed, by: ResourceBasedPolicy},
@@ -330,8 +330,8 @@ func TestNoEffectInKeyPolicy(t *testing.T) {
 	}
 }
 
-// TestDecidingStatementEV10: the decision names policy and statement.
-func TestDecidingStatementEV10(t *testing.T) {
+// TestDecidingStatement: the decision names policy and statement.
+func TestDecidingStatement(t *testing.T) {
 	key := keyPolicyOf(t, toXRole+`, {"Sid": "For Alice", "Effect": "Allow", "Principal": {"AWS": "arn:aws:iam::111122223333:user/alice"}, "Action": "kms:*", "Resource": "*"}`)
 	d := decide(t, onKey(user(accountK, "alice"), "kms:Encrypt").keyPolicy(key))
 	if d.PolicyType != ResourceBasedPolicy || d.Statement != 1 || d.Sid != "For Alice" {
@@ -377,8 +377,8 @@ func TestIncompleteRequests(t *testing.T) {
 	}
 }
 
-// TestEndpointOnlyVE08: a refusal by the endpoint policy alone is told apart.
-func TestEndpointOnlyVE08(t *testing.T) {
+// TestEndpointOnly: a refusal by the endpoint policy alone is told apart.
+func TestEndpointOnly(t *testing.T) {
 	alice := user(accountK, "alice")
 	for _, c := range []struct {
 		s    scene

@@ -13,7 +13,7 @@ func pairs(kv ...string) Pairs {
 	return MapPairs(m)
 }
 
-func TestConstraintsGR12(t *testing.T) {
+func TestConstraints(t *testing.T) {
 	equals := Constraint{EncryptionContextEquals, pairs("a", "1", "b", "2")}
 	subset := Constraint{EncryptionContextSubset, pairs("a", "1", "b", "2")}
 	tests := []struct {
@@ -44,7 +44,7 @@ func TestConstraintsGR12(t *testing.T) {
 	}
 }
 
-func TestParentGR06(t *testing.T) {
+func TestParent(t *testing.T) {
 	ab, abc := pairs("a", "1", "b", "2"), pairs("a", "1", "b", "2", "c", "3")
 	none := Constraint{}
 	eq := func(p Pairs) Constraint { return Constraint{EncryptionContextEquals, p} }
@@ -90,7 +90,7 @@ func TestParentGR06(t *testing.T) {
 	}
 }
 
-func TestGrantsEV08(t *testing.T) {
+func TestGrants(t *testing.T) {
 	const (
 		aliceARN = "arn:aws:iam::111122223333:user/alice"
 		appARN   = "arn:aws:iam::111122223333:role/app"
@@ -199,7 +199,7 @@ func TestCreateGrantByGrant(t *testing.T) {
 	}
 }
 
-func TestRetireGrantGM04(t *testing.T) {
+func TestRetireGrant(t *testing.T) {
 	const key = "arn:aws:kms:us-west-2:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab"
 	mallory, retirer, grantUser := user(accountK, "mallory"), user(accountK, "retirer"), user(accountX, "grantee")
 	grant := func(granteeARN, retiring, issuing string, ops ...string) *Grant {

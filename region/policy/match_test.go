@@ -207,7 +207,7 @@ func allowsBy(t *testing.T, statement, action string, r Resource, context ...str
 	return d.Allowed()
 }
 
-func TestActionsPM01(t *testing.T) {
+func TestActions(t *testing.T) {
 	other := Resource{Type: ResourceOther, ARN: "arn:aws:iam::111122223333:user/bob", Account: accountK}
 	none := Resource{Type: ResourceNone}
 	tests := []struct {
@@ -241,8 +241,8 @@ func TestActionsPM01(t *testing.T) {
 	}
 }
 
-// TestReEncryptPM01: the operation has no permission of its own name.
-func TestReEncryptPM01(t *testing.T) {
+// TestReEncrypt: the operation has no permission of its own name.
+func TestReEncrypt(t *testing.T) {
 	for pattern, want := range map[string]bool{
 		"kms:ReEncrypt": false, "kms:ReEncrypt*": true, "kms:ReEncryptFrom": true, "kms:ReEncryptTo": false, "kms:*": true,
 	} {
@@ -253,7 +253,7 @@ func TestReEncryptPM01(t *testing.T) {
 	}
 }
 
-func TestResourcesPM02(t *testing.T) {
+func TestResources(t *testing.T) {
 	alias := Resource{Type: ResourceAlias, ARN: aliasARN, Account: accountK}
 	newKey := Resource{Type: ResourceNewKey, ARN: keyARN, Account: accountK}
 	none := Resource{Type: ResourceNone, ARN: allOfK}
@@ -317,8 +317,8 @@ func TestKeyPolicyResource(t *testing.T) {
 	}
 }
 
-// TestInertPM06: a statement without Action or Resource never matches, neither Allow nor Deny.
-func TestInertPM06(t *testing.T) {
+// TestInert: a statement without Action or Resource never matches, neither Allow nor Deny.
+func TestInert(t *testing.T) {
 	const all = `{"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "kms:*", "Resource": "*"}`
 	for _, lack := range []string{`"Action": "kms:*"`, `"Resource": "*"`, `"NotAction": [], "Resource": "*"`, `"Action": "kms:*", "NotResource": []`} {
 		allow := keyPolicyOf(t, `{"Effect": "Allow", "Principal": "*", `+lack+`}`)
@@ -328,7 +328,7 @@ func TestInertPM06(t *testing.T) {
 	}
 }
 
-func TestVariablesInResourcesPM10(t *testing.T) {
+func TestVariablesInResources(t *testing.T) {
 	own := Resource{Type: ResourceOther, ARN: "arn:aws:iam::111122223333:user/alice", Account: accountK}
 	star := Resource{Type: ResourceOther, ARN: "arn:aws:iam::111122223333:user/*", Account: accountK}
 	colon := Resource{Type: ResourceOther, ARN: "arn:aws:iam::111122223333:user/AIDA:x", Account: accountK}

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestMessagesAE01: the texts that client tools match, verbatim.
-func TestMessagesAE01(t *testing.T) {
+// TestMessages: the texts that client tools match, verbatim.
+func TestMessages(t *testing.T) {
 	alice, app, carol := user(accountK, "alice"), session(accountK, "app", "s1"), user(accountX, "carol")
 	const hidden = " on this resource because the resource does not exist in this Region, no resource-based policies allow access, or a resource-based policy explicitly denies access"
 	toX := []*Grant{{KeyARN: keyARN, Grantee: grantee(t, accountX), Operations: operations(t, "Encrypt")}}

@@ -110,11 +110,11 @@ func TestParseKeyPolicy(t *testing.T) {
 		{"context in other case", condition(`{"ForAllValues:StringLikeIfExists": {"KMS:encryptioncontext:a": "x"}}`), looseContextMessage},
 		{"tag", condition(`{"ForAllValues:StringEquals": {"aws:RequestTag/a": "x"}}`), looseTagMessage},
 		{"keys", condition(`{"ForAllValues:StringEquals": {"kms:EncryptionContextKeys": "x"}}`), ""},
-		{"SET-06 any value", condition(`{"ForAnyValue:StringEquals": {"kms:EncryptionContext:a": "x"}}`), ""},
-		{"SET-06 other key", condition(`{"ForAllValues:StringEquals": {"kms:CallerAccount": "x"}}`), ""},
-		{"SET-02 prefix on Null", condition(`{"ForAnyValue:Null": {"aws:TagKeys": true}}`), "unknown condition operator"},
+		{"any value", condition(`{"ForAnyValue:StringEquals": {"kms:EncryptionContext:a": "x"}}`), ""},
+		{"other key", condition(`{"ForAllValues:StringEquals": {"kms:CallerAccount": "x"}}`), ""},
+		{"prefix on Null", condition(`{"ForAnyValue:Null": {"aws:TagKeys": true}}`), "unknown condition operator"},
 		{"IfExists on Null", condition(`{"NullIfExists": {"aws:TagKeys": true}}`), "unknown condition operator"},
-		{"SET-02 both", condition(`{"ForAnyValue:StringLikeIfExists": {"aws:TagKeys": "x"}}`), ""},
+		{"prefix and IfExists", condition(`{"ForAnyValue:StringLikeIfExists": {"aws:TagKeys": "x"}}`), ""},
 	}
 	for _, test := range tests {
 		t.Run(test.rule, func(t *testing.T) { wantError(t, KeyPolicy, test.document, test.want) })
@@ -159,7 +159,7 @@ func TestParseOtherKinds(t *testing.T) {
 		{"empty resource", IdentityPolicy, identity(`"Action": "kms:*", "Resource": []`), "no Resource"},
 		{"resource no ARN", IdentityPolicy, identity(`"Action": "kms:*", "Resource": "1234abcd"`), "must be an ARN"},
 		{"other service", IdentityPolicy, identity(`"Action": "iam:ListUsers", "Resource": "*"`), ""},
-		{"SET-05 identity", IdentityPolicy, identity(plain + `, "Condition": {"ForAllValues:StringEquals": {"aws:RequestTag/a": "x"}}`), looseTagMessage},
+		{"set operator on a tag", IdentityPolicy, identity(plain + `, "Condition": {"ForAllValues:StringEquals": {"aws:RequestTag/a": "x"}}`), looseTagMessage},
 		{"boundary", Boundary, identity(plain), ""},
 		{"session", SessionPolicy, identity(plain), ""},
 		{"session principal", SessionPolicy, identity(plain + `, "Principal": "*"`), "has a principal"},
@@ -207,7 +207,7 @@ func TestParseErrorTypes(t *testing.T) {
 	}
 }
 
-func TestSizeKP02(t *testing.T) {
+func TestSize(t *testing.T) {
 	pad := func(document string, size int) string { return document + strings.Repeat(" ", size-len(document)) }
 	key := DefaultKeyPolicy("aws", accountK)
 	tests := []struct {
@@ -237,7 +237,7 @@ func TestSizeKP02(t *testing.T) {
 	}
 }
 
-func TestCharactersKP03(t *testing.T) {
+func TestCharacters(t *testing.T) {
 	document := func(sid string) string {
 		return `{"Statement": {"Sid": "` + sid + `", "Effect": "Allow", "Principal": "*", "Action": "kms:*", "Resource": "*"}}`
 	}
@@ -257,7 +257,7 @@ func TestCharactersKP03(t *testing.T) {
 func TestParseStored(t *testing.T) {
 	loose := statementsDoc(`{` + okStatement + `, "Condition": {"ForAllValues:StringEquals": {"kms:EncryptionContext:a": "x"}}}`)
 	if _, err := ParseStored(loose, KeyPolicy); err != nil {
-		t.Errorf("SET-05: %v", err)
+		t.Errorf("ParseStored of a loose condition: %v", err)
 	}
 	if _, err := ParseStored(DefaultKeyPolicy("aws", accountK)+strings.Repeat(" ", KeyPolicyLimit), KeyPolicy); err != nil {
 		t.Errorf("size: %v", err)
@@ -309,7 +309,7 @@ func TestJSONNumbers(t *testing.T) {
 	}
 }
 
-func TestPrincipalsKP10(t *testing.T) {
+func TestParsePrincipals(t *testing.T) {
 	p := keyPolicyOf(t, `
 		{"Effect": "Allow", "Principal": {"AWS": ["111122223333", "arn:aws:iam::111122223333:user/alice"], "Service": "ses.amazonaws.com"}, "Action": "kms:*", "Resource": "*"},
 		{"Effect": "Deny", "NotPrincipal": {"AWS": ["arn:aws:iam::111122223333:user/alice", "AROA4KJY2TU23Y7NK62MV", "arn:aws:sts::444455556666:assumed-role/r/s"]}, "Action": "kms:*", "Resource": "*"},

@@ -2,8 +2,8 @@ package policy
 
 import "testing"
 
-// TestPrincipalsPM04: who is meant by an entry, in an Allow (directly, or through identity policies only) and in a Deny.
-func TestPrincipalsPM04(t *testing.T) {
+// TestPrincipals: who is meant by an entry, in an Allow (directly, or through identity policies only) and in a Deny.
+func TestPrincipals(t *testing.T) {
 	alice, bob := user(accountK, "alice"), user(accountK, "bob")
 	app := session(accountK, "app", "s1")
 	app2 := session(accountK, "app", "s2")
@@ -84,8 +84,8 @@ func TestHalfAnIdentity(t *testing.T) {
 	}
 }
 
-// TestNotPrincipalPM05: a Deny with NotPrincipal spares a caller only if every identity of it is listed.
-func TestNotPrincipalPM05(t *testing.T) {
+// TestNotPrincipal: a Deny with NotPrincipal spares a caller only if every identity of it is listed.
+func TestNotPrincipal(t *testing.T) {
 	const (
 		account  = "arn:aws:iam::111122223333:root"
 		alice    = "arn:aws:iam::111122223333:user/alice"
@@ -127,8 +127,8 @@ func TestNotPrincipalPM05(t *testing.T) {
 	wantOutcome(t, onKey(service("sns.amazonaws.com"), "kms:Encrypt").keyPolicy(services), ExplicitDeny)
 }
 
-// TestUniqueIDsKP11: a policy bound to unique ids does not know a recreated namesake.
-func TestUniqueIDsKP11(t *testing.T) {
+// TestUniqueIDs: a policy bound to unique ids does not know a recreated namesake.
+func TestUniqueIDs(t *testing.T) {
 	const document = `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": {"AWS": [
 		"arn:aws:iam::111122223333:user/alice", "arn:aws:iam::111122223333:role/app", "arn:aws:sts::111122223333:assumed-role/job/s1"]}, "Action": "kms:*", "Resource": "*"}]}`
 	free := parse(t, KeyPolicy, document)

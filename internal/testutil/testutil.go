@@ -1,0 +1,24 @@
+// Package testutil holds the small helpers that tests of every package share. It imports nothing of
+// this module, so any test can use it, and only tests do.
+package testutil
+
+import "testing"
+
+// Must takes the results of a call. The function that it returns gives the value, or ends the test
+// with the error:
+//
+//	key := testutil.Must(client.CreateKey(ctx, in))(t)
+//
+// The test comes last because Go spreads several results only over a whole list of arguments.
+func Must[T any](v T, err error) func(testing.TB) T {
+	return func(t testing.TB) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v
+	}
+}
+
+// ErrOf takes the results of a call and returns its error.
+func ErrOf[T any](_ T, err error) error { return err }
