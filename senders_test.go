@@ -16,44 +16,44 @@ var senders = map[[2]string]cells{
 		{"region/multiregion/senders_test.go TestWhoHasNoReplica"}, {"region/mesh/mesh_test.go TestDigest", "region/mesh/mesh_test.go TestNewAddress"},
 	},
 	{"pull, compare, tell", "the key's primary"}: {
-		{"region/replicas_liar_test.go TestLiarAmongRegions", "region/consents_test.go uninvited", "region/replicas_test.go life"},
-		{"region/replicas_test.go life"},
+		{"region/mrk_liar_test.go TestLiarAmongRegions", "region/mrk_consents_test.go uninvited", "region/mrk_replicas_test.go life"},
+		{"region/mrk_replicas_test.go life"},
 	},
 	{"pull, compare, tell", "another region of the key's set"}: {
-		{"region/replicas_liar_test.go TestLiarAmongRegions", "fsm/sets_liar_test.go TestModelWithLiar"}, {"region/replicas_test.go life"},
+		{"region/mrk_liar_test.go TestLiarAmongRegions", "fsm/mrk_sets_liar_test.go TestModelWithLiar"}, {"region/mrk_replicas_test.go life"},
 	},
 	{"pull, compare, tell", "any other federated region"}: {
-		{"region/replicas_liar_test.go TestLiarAmongRegions", "region/replicas_liar_test.go claimedMembership", "fsm/consents_test.go TestEndsAreBounded"},
-		{"region/multiregion/senders_test.go TestWhoHasNoReplica", "region/replicas_faults_test.go returned", "region/replicas_faults_test.go TestDroppedRegionTakesNothingOver"},
+		{"region/mrk_liar_test.go TestLiarAmongRegions", "region/mrk_liar_test.go claimedMembership", "fsm/mrk_consents_test.go TestEndsAreBounded"},
+		{"region/multiregion/senders_test.go TestWhoHasNoReplica", "region/mrk_faults_test.go returned", "region/mrk_faults_test.go TestDroppedRegionTakesNothingOver"},
 	},
 	{"materials", "a region of the key's set"}: {
-		{"region/consents_test.go handOuts"}, {"region/replicas_bundles_test.go bundles", "region/replicas_bundles_test.go transferIsBound"},
+		{"region/mrk_consents_test.go handOuts"}, {"region/mrk_bundles_test.go bundles", "region/mrk_bundles_test.go transferIsBound"},
 	},
 	{"materials", "any other federated region"}: {
-		{"region/replicas_liar_test.go TestLiarAmongRegions"}, {"region/replicas_liar_test.go claimedMembership", "region/replicas_faults_test.go returned"},
+		{"region/mrk_liar_test.go TestLiarAmongRegions"}, {"region/mrk_liar_test.go claimedMembership", "region/mrk_faults_test.go returned"},
 	},
 	{"ask", "a region with the same identities"}: {{"api/regions_test.go TestCallersAreProven"}, {"api/regions_test.go TestCallersAreProven"}},
 	{"ask", "any other federated region"}:        {{"api/regions_test.go TestQuestionsOfOtherRegions"}, {"api/regions_test.go TestQuestionsOfOtherRegions"}},
 	{"sessions", "any federated region"}: {
-		{"region/consents_test.go handOuts"}, {"region/replicas_sessions_test.go foreignSessions", "region/replicas_sessions_test.go forgedSessions"},
+		{"region/mrk_consents_test.go handOuts"}, {"region/mrk_sessions_test.go foreignSessions", "region/mrk_sessions_test.go forgedSessions"},
 	},
 	{"identities", "the home of this region's identities, in its answers"}: {
-		{"region/home_test.go homeAdopted", "region/replicas_sessions_test.go onlyTheHomeNames"}, {"region/multiregion/identities_test.go TestUnsignedAnswersSayNothing"},
+		{"region/iam_home_test.go homeAdopted", "region/mrk_sessions_test.go onlyTheHomeNames"}, {"region/multiregion/identities_test.go TestUnsignedAnswersSayNothing"},
 	},
 	{"identities", "a region that follows, with the operator's consent"}: {
-		{"region/multiregion/identities_test.go TestAdoptingRegionFollows"}, {"region/home_test.go homeAdopted"},
+		{"region/multiregion/identities_test.go TestAdoptingRegionFollows"}, {"region/iam_home_test.go homeAdopted"},
 	},
 	{"identities", "any other federated region"}: {
 		{"region/multiregion/senders_test.go TestWhoHasNoReplica"}, {"region/multiregion/senders_test.go TestWhoHasNoReplica"},
 	},
 	{"decide", "a region that follows, with the operator's consent"}: {
-		{"region/home_test.go decidedAtHome", "region/home_test.go actsAreHeldToTheirForm"}, {"region/home_test.go decidedAtHome"},
+		{"region/iam_home_test.go decidedAtHome", "region/iam_home_test.go actsAreHeldToTheirForm"}, {"region/iam_home_test.go decidedAtHome"},
 	},
 	{"decide", "any other federated region"}: {
 		{"region/multiregion/senders_test.go TestWhoHasNoReplica"}, {"region/multiregion/senders_test.go TestWhoHasNoReplica"},
 	},
 	{"hello", "any federated region"}: {
-		{"region/federation/federate_test.go descriptionsAreRefused", "fsm/return_test.go TestForgottenLifeStaysAway"}, {"region/federation/federate_test.go forgetRegion"},
+		{"region/federation/federate_test.go descriptionsAreRefused", "fsm/mrk_return_test.go TestForgottenLifeStaysAway"}, {"region/federation/federate_test.go forgetRegion"},
 	},
 	{"meet", "a region that was restored"}: {
 		{"region/federation/reunion_test.go meetingsAreRefused"}, {"region/federation/reunion_test.go meetingsAreRefused"},
@@ -65,7 +65,7 @@ var senders = map[[2]string]cells{
 
 // others are the tests of what the page says above the table: who may do none of it.
 var others = []string{
-	"region/multiregion/senders_test.go TestWhoIsNotFederated", "region/replicas_liar_test.go TestLiarAmongRegions", "region/mesh/mesh_test.go TestRemovedRegion",
+	"region/multiregion/senders_test.go TestWhoIsNotFederated", "region/mrk_liar_test.go TestLiarAmongRegions", "region/mesh/mesh_test.go TestRemovedRegion",
 }
 
 // TestSendersAreTested: every cell of the table has a test, and there is no row that the page has not.

@@ -12,7 +12,7 @@
 //   - A State is immutable. Readers hold as many as they like, on any goroutine, and never wait for apply.
 //   - A restore either takes over completely or changes nothing, and never goes back.
 //
-// A table's file, such as keys.go, has its rows, its commands and how these apply; command.go has what all commands share. A row that was read
+// A table's file, such as key_commands.go, has its rows, its commands and how these apply; command.go has what all commands share. A row that was read
 // from a State is shared by all readers and must not be changed: apply copies it first. Times are region time in milliseconds since the Unix
 // epoch, 0 for none. The comment of a command names the condition under which it takes effect; otherwise it refuses with Stale or Conflict.
 //

@@ -60,15 +60,15 @@ var banned = map[string]string{
 // maxMaps is the number of map types written in each file. Ranging over a map is the easiest way to make two nodes
 // differ, so each new one wants a look: is it only looked up?
 var maxMaps = map[string]int{
-	"homesync.go": 8, // rows by what they are, counters by id, names of rows: all looked up; made in newIncoming and judge
-	"schema.go":   2, // tables by name, looked up
-	"remember.go": 2, // newest entry of an id, looked up; made in add
-	"usage.go":    1, // latest use in one report, looked up
+	"iam_homesync.go": 8, // rows by what they are, counters by id, names of rows: all looked up; made in newIncoming and judge
+	"schema.go":       2, // tables by name, looked up
+	"remember.go":     2, // newest entry of an id, looked up; made in add
+	"key_usage.go":    1, // latest use in one report, looked up
 }
 
 // goroutines lists the files that may start some, with the reason why these cannot make two nodes differ.
 var goroutines = map[string]string{
-	"pieces.go": "decode rows of a snapshot, which are taken in the order of the stream",
+	"snapshot_pieces.go": "decode rows of a snapshot, which are taken in the order of the stream",
 }
 
 func sources(t *testing.T) (*token.FileSet, map[string]*ast.File) {

@@ -9,7 +9,7 @@
 //   - key material is used inside the HSM only; what leaves it is listed in docs/cryptography.md;
 //   - a plaintext is a shape.Secret from the moment it exists.
 //
-// Each file holds one concept: its shapes, its rules and its functions. DisableKey, for example, is in lifecycle.go: package api decides
+// Each file holds one concept: its shapes, its rules and its functions. DisableKey, for example, is in key_lifecycle.go: package api decides
 // whether the caller may (api/facts with region/policy), this package proposes the change, package fsm applies it on every node, and with it
 // every node writes the audit record (api/audit). The table of operations, with everything that the edge must know about each, is in
 // package api.

@@ -1,6 +1,6 @@
 package fsm
 
-// This file stages a home's identities after homesync.go has judged them.
+// This file stages a home's identities after iam_homesync.go has judged them.
 
 // stage puts and removes the rows. What is replaced is removed first, so that a name can go from one row to another.
 func (in *incoming) stage() {

@@ -40,14 +40,14 @@ type world struct {
 	// together counts how many regions were restored at the same time.
 	together map[int]int
 	trace    []string
-	// liar is a region that keeps to no rule, nil if there is none (sets_liar_test.go).
+	// liar is a region that keeps to no rule, nil if there is none (mrk_sets_liar_test.go).
 	liar string
 	// verify checks signatures. With hunted, a violation panics with a found instead of failing the test.
 	verify func(signing, message, s []byte) error
 	hunted bool
 	// asks is set when regions can only go on with a word of their operators.
 	asks bool
-	// returns says that lost regions can come back (sets_return_test.go); strayed are the forgotten ones that have. losses counts the
+	// returns says that lost regions can come back (mrk_sets_return_test.go); strayed are the forgotten ones that have. losses counts the
 	// regions that were lost.
 	returns bool
 	strayed map[string]bool
