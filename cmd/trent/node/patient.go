@@ -20,7 +20,7 @@ func (l patientListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &patientConn{Conn: asSocket(c), read: patientDeadline{set: c.SetReadDeadline}, write: patientDeadline{set: c.SetWriteDeadline}}
+	p := &patientConn{Conn: c, read: patientDeadline{set: c.SetReadDeadline}, write: patientDeadline{set: c.SetWriteDeadline}}
 	p.resumed.L = &p.read.mu
 	return p, nil
 }
