@@ -8,7 +8,7 @@ export GOFIPS140
 
 ROOT    := github.com/trentkms/trent
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-LDFLAGS := -X $(ROOT)/cmd/trent/node.Version=$(VERSION)
+LDFLAGS := -X $(ROOT)/internal/node.Version=$(VERSION)
 PACKAGES := ./...
 
 .PHONY: package alerts kubernetes clients chart debian help build run cluster test check fmt vet staticcheck web unit race integration fuzz restore-drill region-drill bench profile chaos chaos-planted simulate mutants tools clean
@@ -33,7 +33,7 @@ test: tools build unit race integration ## run all tests
 # Packages whose tests all run under the race detector, and therefore only there.
 RACE_ONLY = api/proxyproto api/sigv4 api/throttle cluster/backup cluster/notify cluster/places cmd/trent/config hsm hsm/xks region/federation region/membership region/mesh region/oidc
 # Packages that also run there, but without the tests that only compute, which would take minutes (-short).
-RACE_TOO = cluster cluster/transport cmd/trent/node
+RACE_TOO = cluster cluster/transport internal/node
 # They have a run of their own: nodes that elect leaders fail beside too much other work.
 RACE_PART = api api/audit region region/multiregion
 # More packages at a time than there are processors: many wait for elections and timeouts rather than compute.

@@ -57,7 +57,8 @@ var order = []struct {
 	{"cluster", []string{"fsm"}, "a Raft group knows its state machine"},
 	{"region", []string{"cluster", "fsm", "hsm"}, "operations stand on the group and the HSM, and not on HTTP"},
 	{"api", []string{"region", "cluster", "fsm", "hsm"}, "the edge stands on the region"},
-	{"cmd", []string{"api", "region", "cluster", "fsm", "hsm"}, "the composition root may know everything"},
+	{"internal/node", []string{"cmd/trent/config", "cmd/trent/devtls", "cmd/trent/exit", "cmd/trent/textfile", "api", "region", "cluster", "fsm", "hsm"}, "the server puts all parts together, and knows no command"},
+	{"cmd", []string{"internal", "api", "region", "cluster", "fsm", "hsm"}, "the composition root may know everything"},
 }
 
 // TestImportOrder holds the order for the code itself; tests may reach further.

@@ -15,7 +15,7 @@ import (
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/node"
+	"github.com/trentkms/trent/internal/node"
 )
 
 // auditFlags are the flags that select records.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/api/audit"
-	"github.com/trentkms/trent/cmd/trent/node"
+	"github.com/trentkms/trent/internal/node"
 )
 
 func auditUsesCommand() *cobra.Command {

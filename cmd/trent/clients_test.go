@@ -11,7 +11,7 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/node"
+	"github.com/trentkms/trent/internal/node"
 )
 
 // TestEnvOfARealNode: what operator env prints is all that a client needs, with a certificate of the region's own authority.

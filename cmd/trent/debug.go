@@ -16,8 +16,8 @@ import (
 
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/node"
 )
 
 func debugCommand() *cobra.Command {

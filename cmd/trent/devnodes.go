@@ -22,8 +22,8 @@ import (
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/node"
 )
 
 // Several nodes of one region in one process. Each has its own data directory, embedded HSM, log, ports and certificate, and they

@@ -16,8 +16,8 @@ import (
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cmd/trent/devtls"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
 )

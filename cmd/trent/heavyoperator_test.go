@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/api/acts"
-	"github.com/trentkms/trent/cmd/trent/node"
+	"github.com/trentkms/trent/internal/node"
 )
 
 // remoteActs are the requests that can be sent to the operator API.

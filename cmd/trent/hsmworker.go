@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/hsm/store"
+	"github.com/trentkms/trent/internal/node"
 )
 
 // hsmWorkerCommand is the program that a node starts for each HSM of a custom key store's cluster. People never call it.

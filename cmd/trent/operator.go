@@ -18,8 +18,8 @@ import (
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/node"
 )
 
 func operatorCommand() *cobra.Command {

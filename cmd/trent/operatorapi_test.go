@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 
 	"github.com/trentkms/trent/api/audit"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
+	"github.com/trentkms/trent/internal/node/nodetest"
 	"github.com/trentkms/trent/region"
 )
 

@@ -25,8 +25,8 @@ import (
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/cmd/trent/podsecrets"
+	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/region/membership"
 )
 

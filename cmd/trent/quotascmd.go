@@ -11,7 +11,7 @@ import (
 
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/node"
+	"github.com/trentkms/trent/internal/node"
 )
 
 func quotasCommand() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/smithy-go"
 
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
+	"github.com/trentkms/trent/internal/node/nodetest"
 )
 
 // TestRegionWide: in a region of three nodes, a request quota counts the calls of all nodes together, and a lookup through any node finds

@@ -17,9 +17,9 @@ import (
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/recovery"
+	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/region"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/node"
+	"github.com/trentkms/trent/internal/node"
 )
 
 func serverCommand() *cobra.Command {

@@ -9,11 +9,11 @@ COPY . .
 
 FROM source AS build-static
 ARG VERSION=dev
-RUN CGO_ENABLED=0 GOFIPS140=v1.0.0 go build -trimpath -pgo cmd/trent/release.pgo -ldflags "-s -w -X github.com/trentkms/trent/cmd/trent/node.Version=${VERSION}" -o /out/trent ./cmd/trent
+RUN CGO_ENABLED=0 GOFIPS140=v1.0.0 go build -trimpath -pgo cmd/trent/release.pgo -ldflags "-s -w -X github.com/trentkms/trent/internal/node.Version=${VERSION}" -o /out/trent ./cmd/trent
 
 FROM source AS build-pkcs11
 ARG VERSION=dev
-RUN CGO_ENABLED=1 GOFIPS140=v1.0.0 go build -trimpath -pgo cmd/trent/release.pgo -ldflags "-s -w -X github.com/trentkms/trent/cmd/trent/node.Version=${VERSION}" -o /out/trent ./cmd/trent
+RUN CGO_ENABLED=1 GOFIPS140=v1.0.0 go build -trimpath -pgo cmd/trent/release.pgo -ldflags "-s -w -X github.com/trentkms/trent/internal/node.Version=${VERSION}" -o /out/trent ./cmd/trent
 
 FROM debian:bookworm-slim AS pkcs11
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*

@@ -158,7 +158,7 @@ func semantic(described string) string {
 }
 
 // linked is the package whose Version and Commit the linker sets.
-const linked = "github.com/trentkms/trent/cmd/trent/node"
+const linked = "github.com/trentkms/trent/internal/node"
 
 // build compiles the program of a target.
 func (r *release) build(t target) (string, error) {

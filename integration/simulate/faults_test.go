@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/cluster/backup"
-	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/hsm/hsmtest"
+	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/region"
 )
 

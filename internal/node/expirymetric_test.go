@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trentkms/trent/cmd/trent/node"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/node/nodetest"
 )
 
 // TestExpiryMetric: a key with expiring material has the metric with the time left, and no other key has it.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/cmd/trent/node"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/node/nodetest"
 )
 
 // TestNotices: a target receives one notice for each of its days, only the last one if several have passed, and one notice for an unused

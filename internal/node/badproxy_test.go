@@ -22,8 +22,8 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/devtls"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/node/nodetest"
 )
 
 // fakeProxy answers as a proxy should, or as misbehave says.

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/cmd/trent/node"
+	"github.com/trentkms/trent/internal/node"
 )
 
 // Config returns the configuration of an embedded node in a temporary directory.

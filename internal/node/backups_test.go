@@ -8,7 +8,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
+	"github.com/trentkms/trent/internal/node/nodetest"
 )
 
 // TestSavesSnapshotsByItself: each snapshot is good, and surplus ones are removed.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
+	"github.com/trentkms/trent/internal/node/nodetest"
 )
 
 // TestConsoleIsAskedFor: a listener serves the console only if its block says so, and never gives credentials for a token.

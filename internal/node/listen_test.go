@@ -17,8 +17,8 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/cmd/trent/node"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/node/nodetest"
 )
 
 // TestListeners: a node serves several listeners; behind a load balancer records have the client's address, and an endpoint's policy

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 
 	"github.com/trentkms/trent/api/audit"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
+	"github.com/trentkms/trent/internal/node/nodetest"
 )
 
 // TestReadyWhileNobodyIsBetter: trouble that a node can serve with does not remove the last node from the load balancer. A node that is

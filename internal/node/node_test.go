@@ -13,8 +13,8 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/cmd/trent/node"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/node/nodetest"
 )
 
 // TestOpenNodeReportsFailures: if a part cannot be opened, at any depth, the error names it. The parts opened before are closed soon,

@@ -13,7 +13,7 @@ import (
 // TestAdminActs: every act says how far it reaches and has a handler. The documentation names each action, whether a policy can allow it or
 // not.
 func TestAdminActs(t *testing.T) {
-	docs, err := os.ReadFile("../../../docs/operator-api.md")
+	docs, err := os.ReadFile("../../docs/operator-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}

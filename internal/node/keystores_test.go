@@ -21,10 +21,10 @@ import (
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/devtls"
-	"github.com/trentkms/trent/cmd/trent/node"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/node/nodetest"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/membership"
 )

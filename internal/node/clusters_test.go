@@ -24,11 +24,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/cmd/trent/node"
-	"github.com/trentkms/trent/cmd/trent/node/nodetest"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/hsmtest/softhsm"
 	"github.com/trentkms/trent/hsm/store"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/node/nodetest"
 )
 
 // TestMain lets the test binary act as the workers of its nodes.
