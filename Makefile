@@ -59,7 +59,7 @@ integration:
 	$(GO) build -tags trent_published_rsa $(if $(TRENT_TEST_RACE),-race) -ldflags '-s -w' -o bin/test/trent ./cmd/trent
 	TRENT_TEST_BINARY=$${TRENT_TEST_BINARY:-$(CURDIR)/bin/test/trent} $(GO) test -count=1 -p 2 -timeout 20m ./integration/...
 
-check: fmt vet staticcheck web ## format, vet and staticcheck; types and ESLint for the console
+check: fmt vet staticcheck lint apidiff web ## format, vet, linters, exported names; types and ESLint for the console
 
 fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "gofmt would change:"; echo "$$out"; exit 1; }
@@ -69,6 +69,22 @@ vet:
 
 staticcheck:
 	$(GO) tool staticcheck $(PACKAGES)
+
+# The commit of the last release.
+RELEASED = 6738eda
+
+.PHONY: lint apidiff vuln
+lint:
+	@.ci/tools lint
+	bin/lint/golangci-lint run $(PACKAGES)
+	bin/lint/actionlint
+
+apidiff:
+	@.ci/tools lint
+	.ci/apidiff $(RELEASED)
+
+vuln: ## look for known vulnerabilities in what the program calls (asks vuln.go.dev)
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/trent
 
 # The console's modules. The tools that check them are in api/console/package.json; the console itself needs neither Node nor a build.
 web: tools

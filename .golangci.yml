@@ -1,0 +1,31 @@
+version: "2"
+
+linters:
+  default: none
+  enable: [errcheck, gosec, staticcheck]
+  settings:
+    gosec:
+      excludes:
+        - G104 # errcheck reports unchecked errors
+        - G115 # every conversion between integer types, such as uint32(len(b))
+        # Files and programs that the operator names in the configuration or on the command line.
+        - G204
+        - G304
+        - G702
+        - G703
+    staticcheck:
+      # Those of the staticcheck command, which 'make check' runs on all code.
+      checks: [all, -QF*, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022, -ST1023]
+  exclusions:
+    presets: [std-error-handling]
+    rules:
+      # Tests have fixed credentials, seeded randomness and files that anybody may read.
+      - path: (_test\.go$|^integration/)
+        linters: [gosec]
+        text: ^G(101|301|302|306|404)
+
+issues:
+  # Only code that is new since release 0.2.0.
+  new-from-rev: 6738eda
+  max-issues-per-linter: 0
+  max-same-issues: 0
