@@ -11,7 +11,7 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -X $(ROOT)/internal/node.Version=$(VERSION)
 PACKAGES := ./...
 
-.PHONY: package alerts kubernetes clients chart debian help build run cluster test check fmt vet staticcheck web unit race integration fuzz restore-drill region-drill bench profile chaos chaos-planted simulate mutants tools clean
+.PHONY: package alerts kubernetes clients chart debian help build run cluster test check fmt vet staticcheck web unit race integration fuzz restore-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
 
 help: ## list the commands
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
@@ -117,6 +117,10 @@ chaos: tools ## break a cluster in every possible way and check what its clients
 
 chaos-planted: tools ## show that the harness finds every planted fault
 	$(CHAOS) planted -seed $(or $(SEED),1)
+
+planted: ## show that the simulator finds the planted faults that it can reach
+	$(GO) run ./integration/planted/plant bin/planted
+	$(GO) test -overlay bin/planted/overlay.json -count=1 -timeout 30m -run '^TestPlanted$$' -v ./integration/simulate
 
 simulate: ## simulate years of regions in virtual time, with new seeds for DURATION; SEED repeats one (docs/chaos.md)
 	$(GO) test -count=1 -timeout 0 -run '^TestLives$$' -v ./integration/simulate -simulate.shorten $(if $(SEED),-simulate.seed $(SEED),-simulate.duration $(DURATION))

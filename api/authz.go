@@ -9,7 +9,6 @@ import (
 
 	"github.com/trentkms/trent/api/facts"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/policy"
@@ -25,7 +24,6 @@ type authorizer struct {
 	grants   facts.Grants
 	// guardrails are those of the accounts, compiled.
 	guardrails facts.Guardrails
-	first      planted.Memory[*fsm.Key] // empty but where planted.StalePolicy is planted
 	// actions holds the permissions with their prefix, so that no request has to build them.
 	actions sync.Map
 }

@@ -9,7 +9,6 @@ import (
 	"runtime/debug"
 
 	"github.com/trentkms/trent/api/audit"
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/work"
@@ -134,7 +133,7 @@ func (x *exchange) remembered() bool {
 	c := &x.call
 	x.identify()
 	first, ok := c.State.Repeat(c.CommandID, c.Attempt, c.Signature)
-	if !ok || planted.Bug(planted.IgnoreRetryIDs) {
+	if !ok {
 		return false
 	}
 	c.Objects = first.Objects

@@ -11,7 +11,6 @@ import (
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/cluster"
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keyspec"
@@ -206,9 +205,6 @@ func (x *exchange) checkKeys() error {
 			continue
 		}
 		facts := region.FactsIn(c.State, t.Key, c.Now)
-		if planted.Bug(planted.StaleKeyState) {
-			facts = x.srv.first.First(t.ARN, facts)
-		}
 		if err := op.States.Check(facts, t.ARN); err != nil {
 			return err
 		}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/trentkms/trent/api/facts"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/policy"
@@ -14,9 +13,6 @@ import (
 
 // keyPolicy is the compiled policy of a key. Most name no user or role and are the same document as others.
 func (a *authorizer) keyPolicy(key *fsm.Key) (*policy.Policy, error) {
-	if planted.Bug(planted.StalePolicy) {
-		key = a.first.First(key.ID, key)
-	}
 	if len(key.PolicyPrincipals) == 0 {
 		return a.policies.get(key.Policy)
 	}

@@ -22,10 +22,8 @@ import (
 	"github.com/trentkms/trent/api/sts"
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
-	"github.com/trentkms/trent/region/keystate"
 	"github.com/trentkms/trent/region/oidc"
 )
 
@@ -96,7 +94,6 @@ type Server struct {
 	// unknown limits the log's lines about requests that were refused for overload or before the caller was known. Anyone who can reach the
 	// node can cause them, on an overloaded node by the thousand, and they must not fill the log.
 	unknown throttle.Sampler
-	first   planted.Memory[keystate.Facts] // empty but where planted.StaleKeyState is planted
 }
 
 // NewServer makes the server of a node.

@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // Bounds of region time.
@@ -199,9 +198,6 @@ func soleVoter(cfg raft.Configuration, self raft.ServerID) bool {
 // own clock). It never runs backwards, and is never before the time in the state. While no majority has been heard of
 // lately it stands still, so that nothing expires or is destroyed by one node's clock. It takes no lock with one voter.
 func (n *Node) Now() time.Time {
-	if planted.Bug(planted.LocalClock) {
-		return n.cfg.Clock()
-	}
 	s := n.fsm.State()
 	return time.UnixMilli(n.clocks.now(n.config(s), n.server, stampOf(s)))
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // Forwarder takes a proposal to the node that leads.
@@ -61,9 +60,6 @@ func (n *Node) propose(ctx context.Context, gate Gate, cmd fsm.Command, fwd Forw
 	for {
 		changed := n.leadChanged.Wait()
 		res, err := n.proposeOnce(ctx, gate, cmd, fwd)
-		if isAny(err, ErrUnknown) && planted.Bug(planted.AckUnknown) {
-			return fsm.Result{}, nil
-		}
 		if err == nil {
 			n.catchUp(ctx, res.Index)
 			return res, n.afterDeath()

@@ -3,8 +3,6 @@ package fsm
 import (
 	"errors"
 	"strings"
-
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // Grant is a grant on a key. It never changes until it is removed.
@@ -234,9 +232,6 @@ func applyDeleteGrant(t *tx, c *DeleteGrant) outcome {
 	g := t.grant(c.ID)
 	if g == nil || g.Account != k.Account || g.KeyID != k.ID {
 		return conflict("the grant does not exist")
-	}
-	if planted.Bug(planted.MissRevoke) {
-		return done()
 	}
 	t.remove(tableGrants, g)
 	t.countGrants(k, -1)

@@ -1,7 +1,5 @@
 package fsm
 
-import "github.com/trentkms/trent/fsm/planted"
-
 // This file takes over the identities of a home. They are checked as a whole: either everything that the home had at one index takes
 // effect, with all references intact, or nothing does.
 
@@ -29,7 +27,6 @@ func applySyncIdentities(t *tx, c *SyncIdentities) outcome {
 		return conflict("the region is not the home of this one's identities")
 	}
 	switch {
-	case planted.Bug(planted.OlderIdentities):
 	case h.Incarnation != c.WasIn || h.Position != c.Was:
 		return stale("the identities were synchronized in the meantime")
 	case c.Incarnation < h.Incarnation || c.Incarnation == h.Incarnation && c.Position < h.Position:
@@ -161,7 +158,7 @@ func newIncoming(all []*IdentityRows) *incoming {
 	}
 	for _, r := range all {
 		for _, ref := range r.Gone {
-			if in.rows[ref] == nil && !planted.Bug(planted.KeepRemoved) {
+			if in.rows[ref] == nil {
 				in.vanish(ref)
 			}
 		}

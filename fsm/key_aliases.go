@@ -2,8 +2,6 @@ package fsm
 
 import (
 	"errors"
-
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // Alias is a second name of a key in one account.
@@ -52,7 +50,7 @@ func applyCreateAlias(t *tx, c *CreateAlias) outcome {
 	switch {
 	case !out.ok():
 		return out
-	case t.alias(c.Account, c.Name) != nil && !planted.Bug(planted.AliasTaken):
+	case t.alias(c.Account, c.Name) != nil:
 		return stale("the alias name is taken")
 	case t.aliasesFull(k):
 		return stale("the key's aliases are at the quota")

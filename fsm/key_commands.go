@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // Key is a KMS key: its metadata, key policy, tags and wrapped material.
@@ -226,9 +224,6 @@ func applySetDescription(t *tx, c *SetDescription) outcome {
 		return out
 	}
 	k.Description = t.d.interner.string(c.Description)
-	if planted.Bug(planted.ApplyDiffers) {
-		k.Description += planted.Salt()
-	}
 	t.putKey(k)
 	return done()
 }
@@ -245,9 +240,6 @@ func applySetEnabled(t *tx, c *SetEnabled) outcome {
 	}
 	if k.Set != nil && (k.Set.Creating || k.Set.Updating != "") {
 		return stale("the key is creating or updating")
-	}
-	if !c.Enabled && planted.Bug(planted.MissDisable) {
-		return done()
 	}
 	k.Enabled = c.Enabled
 	t.putKey(k)

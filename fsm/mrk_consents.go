@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // LevelConsents is the feature level from which on a region makes a replica only with a consent of its own.
@@ -268,7 +266,7 @@ func (m *merge) heeds(end *ReplicaEnd) bool {
 
 // permits reports whether a replica may be made because of what a region reports, and returns what the replica begins with.
 func (v *view) permits(r *Region, now int64, region string, d *KeyDoc, mine *Member) (*NewReplica, permission) {
-	if r.Consents == nil || planted.Bug(planted.UninvitedReplicas) {
+	if r.Consents == nil {
 		return mine.New, granted
 	}
 	own, others := v.consentFor(now, region, d, mine)

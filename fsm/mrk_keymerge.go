@@ -3,8 +3,6 @@ package fsm
 import (
 	"bytes"
 	"slices"
-
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // merge is one SyncKeys while it is applied.
@@ -74,7 +72,7 @@ func (m *merge) adopt(k *Key, d *KeyDoc) bool {
 		return m.stepDown(k, d)
 	}
 	learned := false
-	if m.d.region.Signs && !planted.Bug(planted.BelieveAnybody) {
+	if m.d.region.Signs {
 		var ok bool
 		if ok, learned = m.believes(s, d); !ok {
 			return learned

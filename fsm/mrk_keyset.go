@@ -6,8 +6,6 @@ import (
 	"errors"
 	"iter"
 	"slices"
-
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // SetVersion orders the versions of a set of related keys. Only the primary of a term makes versions in it; another primary begins a higher
@@ -239,9 +237,6 @@ func (t *tx) tell(k *Key) {
 	if k.Set != nil {
 		s := *k.Set
 		s.Replica = s.Primary != t.d.region.Name
-		if planted.Bug(planted.TwoPrimaries) && s.Updating != "" {
-			s.Replica, s.Updating = false, ""
-		}
 		s.ChangedAt = t.index
 		s.supersede(t.d.region.Name)
 		k.Set = &s

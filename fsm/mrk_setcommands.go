@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // Kinds of commands about multi-Region keys.
@@ -303,9 +301,6 @@ func (t *tx) completeRotation(k *Key) bool {
 			continue
 		}
 		o := t.otherRegion(m.Region)
-		if planted.Bug(planted.EarlyMaterial) {
-			continue
-		}
 		if o == nil || m.AckedIn != o.Incarnation || m.Acked.Compare(s.SpreadSince) < 0 {
 			return false
 		}

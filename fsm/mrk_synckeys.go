@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // SyncKeys takes over what another region, in an incarnation, reports about keys. Each key is judged on its own, and a report that is not
@@ -90,7 +88,7 @@ func (s *State) News(region string, incarnation uint64, d *KeyDoc) bool {
 
 // Doubts reports whether a region reports a newer version of a key that this one does not believe.
 func (s *State) Doubts(region string, incarnation uint64, d *KeyDoc) bool {
-	return s.Signs() && !planted.Bug(planted.BelieveAnybody) && s.Unproven(region, incarnation, d)
+	return s.Signs() && s.Unproven(region, incarnation, d)
 }
 
 // Unproven reports the same even while this region does not sign yet. Its state machine then believes every region, so unproven versions

@@ -38,8 +38,6 @@ var allowed = map[string]string{
 	"github.com/tidwall/btree":     "ordered tables without a clock",
 	"github.com/fxamacker/cbor/v2": "deterministic encoding, options fixed in cbor.go",
 	"github.com/hashicorp/raft":    "types of entries and configurations",
-
-	"github.com/trentkms/trent/fsm/planted": "constants, but in builds that shall go wrong",
 }
 
 // banned says why, for what somebody may be tempted to add.

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // section is one table in a snapshot: how its rows are written and read back.
@@ -101,9 +99,6 @@ func tableSection[T any](number byte, table string, primary func(*T) []byte, tak
 				return nil, err
 			}
 		}
-		if planted.Enabled && planted.Bug(planted.SnapshotDropsRow) && table == tableGrants {
-			return primary(row), nil
-		}
 		key := primary(row)
 		return key, l.tables.load(table, key, row)
 	})
@@ -158,9 +153,6 @@ func takeRemembered(l *loader, row *rememberedRow) ([]byte, error) {
 	}
 	if l.state.repeats.next == l.state.repeats.limit {
 		return nil, errors.New("more rows than are kept")
-	}
-	if planted.Bug(planted.ForgetRetryIDs) {
-		return nil, nil
 	}
 	l.state.repeats = l.state.repeats.add(CommandID(row.ID), Remembered{[16]byte(row.Signature), row.Index, row.Objects, row.Settles})
 	return nil, nil

@@ -4,8 +4,6 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // draft is the state that a batch of entries is making. It is published as one State.
@@ -183,7 +181,7 @@ func (d *draft) step(index uint64, data []byte, sink func(uint64, []byte) error)
 }
 
 func (d *draft) repeat(row *commandRow, c *Command) (Remembered, bool) {
-	if !row.remember || planted.Bug(planted.IgnoreRetryIDs) {
+	if !row.remember {
 		return Remembered{}, false
 	}
 	return d.repeats.repeat(c.ID, c.Attempt, c.Signature)
@@ -199,9 +197,6 @@ func (t *tx) judge(row *commandRow, c *Command) outcome {
 		return notReady("the region is not initialized")
 	}
 	for i := range c.Reads {
-		if planted.Bug(planted.SkipReadSet) {
-			break
-		}
 		if t.version(c.Reads[i]) != c.Reads[i].Version {
 			return stale("a document of the read set has changed")
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/envelope"
@@ -397,9 +396,6 @@ func (s *Session) originGone(st *fsm.State) bool {
 	if f := s.Federation; f != nil {
 		p := st.OIDCProvider(f.Account, f.URL)
 		return p == nil || p.ID != f.ID
-	}
-	if planted.Bug(planted.ImmortalSession) {
-		return false
 	}
 	k := st.AccessKey(s.Parent)
 	switch {

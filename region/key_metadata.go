@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/keyspec"
 	"github.com/trentkms/trent/region/keystate"
@@ -109,9 +108,6 @@ func expired(m *fsm.Material, nowMillis int64) bool { return m.Expires && nowMil
 func current(k *fsm.Key) *fsm.Material {
 	if k.Current < 0 || int(k.Current) >= len(k.Materials) {
 		return nil
-	}
-	if planted.Bug(planted.FirstMaterial) {
-		return &k.Materials[0]
 	}
 	return &k.Materials[k.Current]
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cluster/notify"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/xks"
 	"github.com/trentkms/trent/region/arn"
@@ -91,9 +90,7 @@ type Service struct {
 	purposeKeys, tokenKeys derivedKeys
 	unmarked               unmarkedTokens
 	credentials            lastUses[string, credentialUse]
-	// stale is empty but where planted.StaleAlias is planted.
-	stale planted.Memory[string]
-	log   *slog.Logger
+	log                    *slog.Logger
 }
 
 // New makes the service of a region.
@@ -246,9 +243,6 @@ func (s *Service) Propose(ctx context.Context, c *Call, body fsm.Body, out any) 
 // carries the same command id.
 func proposeFault(err error) error {
 	if errors.Is(err, cluster.ErrUnknown) {
-		if planted.Bug(planted.UnknownIsRefusal) {
-			return fault.New(fault.KMSInvalidStateException, "The change was refused.")
-		}
 		return fault.Timeout(fmt.Errorf("outcome of the change unknown: %w", err))
 	}
 	return fault.Unavailable(fmt.Errorf("propose: %w", err))

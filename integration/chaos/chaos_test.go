@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/integration/chaos/lab"
 	"github.com/trentkms/trent/integration/chaos/nemesis"
+	"github.com/trentkms/trent/integration/planted"
 )
 
 // TestMain also serves the failing disks: labs run this program again for that.
@@ -39,15 +39,16 @@ var built struct {
 	err  error
 }
 
-// binaries builds trent for tests (with the tag chaos and published RSA keys) and as it is released.
+// binaries builds trent for tests (with the tag chaos, published RSA keys and one fault that can
+// be planted) and as it is released.
 func binaries(t *testing.T) (chaos, release string) {
 	t.Helper()
 	built.once.Do(func() {
 		if built.dir, built.err = os.MkdirTemp("", "trc-bin-"); built.err != nil {
 			return
 		}
-		_, err1 := lab.Build(built.dir, "trent-chaos", false, "chaos", publishedrsa.Tag)
-		_, err2 := lab.Build(built.dir, "trent", false)
+		_, err1 := lab.Build(built.dir, "trent-chaos", false, []string{planted.StaleKeyState}, "chaos", publishedrsa.Tag)
+		_, err2 := lab.Build(built.dir, "trent", false, nil)
 		built.err = errors.Join(err1, err2)
 	})
 	if built.err != nil {
@@ -141,7 +142,7 @@ func TestFindsWhatIsPlanted(t *testing.T) {
 // TestReleaseHasNoFaults: only builds with the tags of the harness contain planted faults, failpoints and published keys.
 func TestReleaseHasNoFaults(t *testing.T) {
 	chaos, release := binaries(t)
-	words := append(planted.All(), "TRENT_CHAOS", "injected fault", "/failpoints", "publishedrsa")
+	words := []string{planted.StaleKeyState, "integration/planted", "TRENT_CHAOS", "injected fault", "/failpoints", "publishedrsa"}
 	for path, want := range map[string]bool{chaos: true, release: false} {
 		program, err := os.ReadFile(path)
 		if err != nil {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/integration/chaos/lab"
+	"github.com/trentkms/trent/integration/planted"
 )
 
 // hunt says how a planted fault is looked for. The zero values are those of a short run of everything.
@@ -88,7 +88,7 @@ func huntAll(ctx context.Context, o options, names []string) error {
 		return err
 	}
 	if o.binary == "" {
-		if o.binary, err = lab.Build(dir, "trent", false, "chaos"); err != nil {
+		if o.binary, err = lab.Build(dir, "trent", false, planted.All(), "chaos"); err != nil {
 			return err
 		}
 	}

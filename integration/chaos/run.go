@@ -132,7 +132,7 @@ func (r *running) build(ctx context.Context) error {
 			tags = []string{"chaos"}
 		}
 		var err error
-		if c.Binary, err = lab.Build(r.dir, "trent", o.Race, tags...); err != nil {
+		if c.Binary, err = lab.Build(r.dir, "trent", o.Race, c.Bugs, tags...); err != nil {
 			return err
 		}
 	}
@@ -191,7 +191,7 @@ func (r *running) buildNext(c *lab.Config) (err error) {
 	case r.o.Release || r.o.Duration <= 0 || !nemesis.Wants(r.o.Faults, "upgrade") || c.Next == noNext:
 		c.Next = ""
 	case c.Next == "":
-		c.Next, err = lab.Build(r.dir, "trent-next", r.o.Race, "chaos,trent_upcoming")
+		c.Next, err = lab.Build(r.dir, "trent-next", r.o.Race, c.Bugs, "chaos,trent_upcoming")
 	}
 	return err
 }

@@ -213,7 +213,7 @@ func changesBelow(root string, trees []string) (all []*change, err error) {
 }
 
 // forTests are packages that are part of tests.
-var forTests = []string{"planted", "hsmtest", "publishedrsa", "softhsm", "regiontest", "linktest", "nodetest", "attesttest", "querytest", "liar"}
+var forTests = []string{"hsmtest", "publishedrsa", "softhsm", "regiontest", "linktest", "nodetest", "attesttest", "querytest", "liar"}
 
 // readHarmless reads the changes without an observable effect, each with its reason after " -- ".
 func readHarmless(root string) (map[string]string, error) {

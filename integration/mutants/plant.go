@@ -76,9 +76,6 @@ func changesIn(root, file string) ([]*change, error) {
 	}
 	add := func(n ast.Node, what, planted string) {
 		at := files.Position(n.Pos())
-		if strings.Contains(lines[at.Line-1], "planted.") { // a fault for the harness, which releases do not have
-			return
-		}
 		all = append(all, &change{
 			File: file, Line: at.Line, What: what, Source: strings.TrimSpace(lines[at.Line-1]), from: at.Offset, to: files.Position(n.End()).Offset, planted: planted,
 		})

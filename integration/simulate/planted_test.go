@@ -1,16 +1,17 @@
-//go:build chaos
-
 package simulate
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/trentkms/trent/fsm/planted"
+	"github.com/trentkms/trent/integration/planted"
 )
 
 // TestPlanted: a few lives suffice to find these planted faults. make chaos-planted looks for the others.
 func TestPlanted(t *testing.T) {
+	if !planted.Overlaid() {
+		t.Skip("needs a build with the planted faults: make planted")
+	}
 	defer planted.Plant(nil, "")
 	for _, bug := range []string{
 		planted.AckUnknown, planted.MissDisable, planted.MissRevoke, planted.StaleAlias, planted.StalePolicy, planted.ImmortalAccessKey,

@@ -21,11 +21,10 @@ import (
 
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/hsm"
 )
 
-// This build has failpoints, planted faults and a clock that can be set wrong, for the chaos harness. It must never hold real keys: whoever
+// This build has failpoints and a clock that can be set wrong, for the chaos harness. It must never hold real keys: whoever
 // can open its socket can make it lie.
 
 // chaosVariable names the file with the node's chaosSettings. Without it nothing is disturbed.
@@ -35,10 +34,6 @@ const chaosVariable = "TRENT_CHAOS"
 type chaosSettings struct {
 	// Socket is the Unix socket on which failpoints are armed.
 	Socket string `json:"socket"`
-	// Bugs are planted faults (package planted).
-	Bugs []string `json:"bugs"`
-	// Salt differs between nodes.
-	Salt string `json:"salt"`
 	// SnapshotEntries and SnapshotInterval make snapshots frequent.
 	SnapshotEntries  uint64 `json:"snapshotEntries"`
 	SnapshotInterval string `json:"snapshotInterval"`
@@ -63,7 +58,6 @@ type disturbance struct {
 	points   failpoints
 	offset   atomic.Int64 // of the clock, nanoseconds
 	interval time.Duration
-	records  atomic.Uint64
 	node     *Node
 }
 
@@ -81,7 +75,6 @@ func (d *disturbance) start(n *Node) error {
 		return fmt.Errorf("%s: %w", chaosVariable, err)
 	}
 	d.active = true
-	planted.Plant(d.settings.Bugs, d.settings.Salt)
 	for _, p := range d.settings.Failpoints {
 		if err := d.points.arm(p); err != nil {
 			return err
@@ -192,9 +185,6 @@ func (d *disturbance) sink(f sinkFunc) sinkFunc {
 		if err := d.points.pass(context.Background(), "audit.sink"); err != nil {
 			return err
 		}
-		if planted.Bug(planted.DropAudit) && d.records.Add(1)%8 == 0 {
-			return nil
-		}
 		return f(index, record)
 	}
 }
@@ -215,9 +205,6 @@ func (d *disturbance) cluster(cc *cluster.Config, machine *fsm.FSM) {
 		}
 	}
 	cc.WrapStorage = func(s cluster.Storage) cluster.Storage {
-		if planted.Bug(planted.AckBeforeSync) {
-			s = newLateStorage(s)
-		}
 		return &disturbedStorage{s, &d.points}
 	}
 	if d.settings.SnapshotEntries > 0 {

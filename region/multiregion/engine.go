@@ -13,7 +13,6 @@ import (
 
 	"github.com/trentkms/trent/cluster/notify"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 	"github.com/trentkms/trent/region/link"
 )
 
@@ -98,8 +97,6 @@ type Engine struct {
 	failed map[string]failing // guarded by mu
 	// adopting tells when a region that does not follow this one yet asked for its identities last.
 	adopting map[string]time.Time // guarded by mu
-	// before is empty but where planted.OlderIdentities is planted.
-	before planted.Memory[*fetched]
 	// unasked is one of the keys that this region would take over from a lost primary, if a region did not answer about them; nil if all did.
 	unasked atomic.Pointer[fsm.KeyRef]
 	// missed says that there may be keys to take over about which nobody was asked: all are looked at again.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 )
 
 // What a region does while it follows the home of its identities.
@@ -206,10 +205,6 @@ func (e *Engine) takeIdentities(ctx context.Context, h *fsm.HomeRegion, f *fetch
 	others := !fsm.EqualFollowers(first.Followers, h.Followers)
 	if f.rows == 0 && !others && !first.Full && first.Position < h.Position+maxBehind && first.CurrentAt < h.CurrentAt+noteEvery.Milliseconds() {
 		return nil
-	}
-	if planted.Enabled && planted.Bug(planted.OlderIdentities) && f.rows > 0 && !first.Full {
-		before := e.before.First("", f)
-		defer func() { _, _ = e.cfg.Cluster.Propose(ctx, command(e.cfg.Cluster.State(), before.commands[0])) }()
 	}
 	for i, c := range f.commands {
 		cmd := command(e.cfg.Cluster.State(), c)

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/trentkms/trent/integration/planted/overlay"
 )
 
 // Account is the account of every region.
@@ -51,7 +53,8 @@ type Config struct {
 	ElectionTimeout time.Duration
 	// SnapshotEntries is the number of entries between two snapshots of a node, 0 = as in production. Needs Chaos.
 	SnapshotEntries int
-	// Bugs are planted in the nodes with these numbers (from 1), in all if BugNodes is empty. Needs Chaos.
+	// Bugs are planted in the nodes with these numbers (from 1), in all if BugNodes is empty. Needs Chaos, and a
+	// Binary that was built with them.
 	Bugs     []string
 	BugNodes []int
 	// Liar makes the last region lie to the others, with altered versions of what they say. Needs Chaos.
@@ -235,12 +238,20 @@ func (l *Lab) Heal() error {
 	return errors.Join(errs...)
 }
 
-// Build builds the trent binary with the given tags, and with the race detector if race is set, into dir.
-func Build(dir, name string, race bool, tags ...string) (string, error) {
+// Build builds the trent binary into dir: with the given tags, with the code of the given planted
+// faults, and with the race detector if race is set.
+func Build(dir, name string, race bool, bugs []string, tags ...string) (string, error) {
 	path := filepath.Join(dir, name)
 	args := []string{"build", "-tags", strings.Join(tags, ","), "-o", path}
 	if race {
 		args = append(args, "-race")
+	}
+	if len(bugs) > 0 {
+		file, err := overlay.Write(path+".overlay", bugs)
+		if err != nil {
+			return "", err
+		}
+		args = append(args, "-overlay", file)
 	}
 	out, err := exec.Command("go", append(args, "github.com/trentkms/trent/cmd/trent")...).CombinedOutput()
 	if err != nil {

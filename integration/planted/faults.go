@@ -1,8 +1,3 @@
-// Package planted names faults that can be planted into this program, so that the chaos harness can show that it would find
-// them. They exist in builds with the tag chaos only: in any other build Bug is the constant false, and the compiler leaves
-// out what it guards. docs/chaos.md has a table of them.
-//
-// The package has no state but the set of planted faults, and does no I/O.
 package planted
 
 // The faults. Each breaks one promise.

@@ -1,5 +1,3 @@
-//go:build chaos
-
 package cluster
 
 import (
@@ -8,22 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/fsm/planted"
 )
-
-// plant sets the mutations that are planted. A test's own mutation stays.
-func plant(m *mutation) {
-	m.joinRunning = m.joinRunning || planted.Bug(planted.JoinRunningRound)
-	m.nonvoters = m.nonvoters || planted.Bug(planted.CountNonvoters)
-	m.anyLevel = m.anyLevel || planted.Bug(planted.IgnoreLevels)
-	switch {
-	case m.read != nil:
-	case planted.Bug(planted.VerifyLeader):
-		m.read = readVerified
-	case planted.Bug(planted.LocalReads):
-		m.read = readLocally
-	}
-}
 
 // readVerified reads on a leader as many systems do: it takes the commit index, lets VerifyLeader confirm the leadership, and waits. It
 // takes every possible precaution and is still wrong (round.go says why).
