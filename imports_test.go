@@ -58,6 +58,13 @@ var order = []struct {
 	{"region", []string{"cluster", "fsm", "hsm"}, "operations stand on the group and the HSM, and not on HTTP"},
 	{"api", []string{"region", "cluster", "fsm", "hsm"}, "the edge stands on the region"},
 	{"internal/node", []string{"cmd/trent/config", "cmd/trent/devtls", "cmd/trent/exit", "cmd/trent/textfile", "api", "region", "cluster", "fsm", "hsm"}, "the server puts all parts together, and knows no command"},
+	{"internal/terminal", []string{"cmd/trent/config"}, "escaping text needs no command"},
+	{"internal/clientenv", []string{"cluster/durable"}, "a client's settings are text"},
+	{"internal/seed", []string{"cmd/trent/textfile", "region"}, "a parser of a file knows no server"},
+	{"internal/iamclient", []string{"api/sigv4", "cmd/trent/exit", "cmd/trent/textfile", "internal/terminal"}, "a client knows no server"},
+	{"internal/iamfile", []string{"internal/iamclient", "cmd/trent/exit", "cmd/trent/textfile"}, "export and import are clients of IAM"},
+	{"internal/dev", []string{"internal/node", "internal/clientenv", "internal/seed", "internal/terminal", "cmd/trent", "api", "region", "cluster", "fsm", "hsm"}, "running nodes needs no command line"},
+	{"internal/cli", []string{"internal", "cmd/trent", "api", "region", "cluster", "fsm", "hsm"}, "commands parse and print: they may use everything, and only main uses them"},
 	{"cmd", []string{"internal", "api", "region", "cluster", "fsm", "hsm"}, "the composition root may know everything"},
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/trentkms/trent/api/iam"
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/api/sts"
+	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/region/work"
 )
 
@@ -74,7 +75,7 @@ func TestHeaviestRequests(t *testing.T) {
 
 // heavyLab is a node whose handler is called without a connection, so that what is measured is the node's own.
 type heavyLab struct {
-	*served
+	*clitest.Served
 	handler    http.Handler
 	root, user sigv4.Credentials
 	operator   sigv4.Credentials // of a named one
@@ -132,14 +133,19 @@ type counted struct {
 }
 
 func (c *counted) Header() http.Header { return c.header }
-func (c *counted) WriteHeader(s int)   { c.status = s }
+
+func (c *counted) WriteHeader(s int) { c.status = s }
+
 func (c *counted) Write(b []byte) (int, error) {
 	c.size += len(b)
 	c.start = append(c.start, b[:min(len(b), 300-len(c.start))]...)
 	return len(b), nil
 }
-func (c *counted) Flush()                           { c.ended() }
-func (c *counted) SetReadDeadline(time.Time) error  { return nil }
+
+func (c *counted) Flush() { c.ended() }
+
+func (c *counted) SetReadDeadline(time.Time) error { return nil }
+
 func (c *counted) SetWriteDeadline(time.Time) error { return nil }
 
 // measure sends an operation its input and holds what it takes against the bounds.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/sigv4"
+	"github.com/trentkms/trent/internal/cli/clitest"
+	"github.com/trentkms/trent/internal/cli/iamcmd"
 )
 
 const (
@@ -19,11 +21,11 @@ const (
 
 // newHeavyLab is a region with an account whose lists are long and whose documents are as large as they may be.
 func newHeavyLab(t *testing.T) *heavyLab {
-	s := newServed(t)
-	l := &heavyLab{served: s, handler: s.Node.Server().HandlerVia(&api.Endpoint{}), made: make(map[string]string)}
-	l.root = credentials(s.ID, s.Secret, "")
-	named, secret := s.operator("ann")
-	l.operator = credentials(named, secret, "")
+	s := clitest.Serve(t, iamcmd.Command)
+	l := &heavyLab{Served: s, handler: s.Node.Server().HandlerVia(&api.Endpoint{}), made: make(map[string]string)}
+	l.root = clitest.Credentials(s.ID, s.Secret, "")
+	named, secret := s.Operator("ann")
+	l.operator = clitest.Credentials(named, secret, "")
 	l.iam("CreateUser", append([]string{"UserName", "heavy"}, tags("Tags", 50)...)...)
 	for i := range 10 {
 		arn := fromXML(l.iam("CreatePolicy", "PolicyName", fmt.Sprintf("p%d", i), "PolicyDocument", managedPolicy(i)), "Arn")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trentkms/trent/internal/cli/iamcmd"
 	"github.com/trentkms/trent/region/work"
 )
 
@@ -45,7 +46,7 @@ func TestPagesEndEarly(t *testing.T) {
 	})
 	t.Run("simulation", func(t *testing.T) {
 		args := []string{"iam", "simulate", "--principal", "arn:aws:iam::111122223333:user/heavy"}
-		actions, err := actionsOf([]string{"kms:*Key*"})
+		actions, err := iamcmd.ActionsOf([]string{"kms:*Key*"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,8 +55,8 @@ func TestPagesEndEarly(t *testing.T) {
 			args = append(args, "--resource", fmt.Sprintf("arn:aws:kms:us-east-1:111122223333:key/%d", i))
 		}
 		args = append(args, "--action", strings.Join(actions, ","))
-		out, err := l.trent(l.ID, l.Secret, args...)
-		if !errors.Is(err, errNotAllowed) { // the keys do not exist
+		out, err := l.Trent(l.ID, l.Secret, args...)
+		if !errors.Is(err, iamcmd.ErrNotAllowed) { // the keys do not exist
 			t.Fatalf("%v: %.400s", err, out)
 		}
 		seen := make(map[string]bool)

@@ -9,6 +9,35 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 )
 
+// TestWrongArguments: a mistake in the command line is told with what leads on.
+func TestWrongArguments(t *testing.T) {
+	for args, want := range map[string]string{
+		"operator memebrs":           "did you mean members?",
+		"operator quotas sett":       "did you mean set?",
+		"operator members --confg x": "did you mean --config?",
+		"serve":                      "did you mean server?",
+		"operator quotas set keys":   "VALUE is missing: trent operator quotas set NAME VALUE",
+		"operator guardrail put":     "ACCOUNT is missing: ",
+		"operator snapshot save a b": `"b" is one argument too many: trent operator snapshot save FILE`,
+		"dev here":                   `"here" is one argument too many: trent dev`,
+	} {
+		cmd := root()
+		cmd.SetArgs(strings.Fields(args))
+		err := cmd.ExecuteContext(t.Context())
+		if err == nil || exit.Code(err) != exit.CodeUsage || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", args, err)
+		}
+	}
+}
+
+func TestStatusWithoutPlugin(t *testing.T) {
+	cmd := root()
+	cmd.SetArgs([]string{"kubernetes-kms", "status", "--socket", filepath.Join(t.TempDir(), "kms.sock")})
+	if err := cmd.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "does 'trent kubernetes-kms' run") {
+		t.Errorf("%v", err)
+	}
+}
+
 // TestExitCodes holds what scripts rely on: a mistake in the command line or the configuration is told from a failure.
 func TestExitCodes(t *testing.T) {
 	dir := t.TempDir()

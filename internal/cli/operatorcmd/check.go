@@ -1,0 +1,198 @@
+package operatorcmd
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/terminal"
+)
+
+// checkReport is what operator check prints.
+type checkReport struct {
+	File     string   `json:"file"`
+	Region   string   `json:"region"`
+	Problems []string `json:"problems"`
+}
+
+func checkCommand() *cobra.Command {
+	var path string
+	var form cli.Format
+	cmd := &cobra.Command{
+		Use: "check", Short: "Test a configuration and the files that it names, and change nothing", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Test a configuration and the files that it names, and change nothing. Run it as the node's user. The HSM is not\n" +
+			"tested, since it counts wrong PINs: 'trent operator hsm' does that.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			found, err := config.Find(path)
+			if err != nil {
+				return exit.Usage(err)
+			}
+			cfg, err := config.Load(found)
+			if err != nil {
+				return exit.Usage(err)
+			}
+			r := checkReport{File: found, Region: cfg.Region, Problems: []string{}}
+			for _, problem := range problems(cmd.Context(), cfg) {
+				r.Problems = append(r.Problems, problem.Error())
+			}
+			if err := r.print(cmd.OutOrStdout(), form); err != nil || len(r.Problems) == 0 {
+				return err
+			}
+			return exit.Usage(fmt.Errorf("%s: problems found: %d", found, len(r.Problems)))
+		},
+	}
+	cmd.Flags().StringVar(&path, "config", "", config.Usage)
+	cli.FormatFlag(cmd, &form)
+	return cmd
+}
+
+func (r *checkReport) print(out io.Writer, form cli.Format) error {
+	if form == cli.FormatJSON {
+		return encode(out, r)
+	}
+	for _, problem := range r.Problems {
+		if err := terminal.Say(out, "- %s\n", problem); err != nil {
+			return err
+		}
+	}
+	if len(r.Problems) > 0 {
+		return nil
+	}
+	return terminal.Say(out, "%s is a valid configuration of a node in region %s\n", r.File, r.Region)
+}
+
+// problems returns what would keep the node from starting or working, each problem with its setting.
+func problems(ctx context.Context, cfg *config.File) (all []error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // endpoint policies are followed until then
+	note := func(setting string, err error) {
+		if err != nil {
+			all = append(all, fmt.Errorf("%s: %w", setting, err))
+		}
+	}
+	note("data_dir", writable(cfg.DataDir))
+	note("audit: dir", writable(cfg.Audit.Dir))
+	pin, err := node.ReadPIN(cfg.HSM)
+	clear(pin)
+	note("hsm", err)
+	if cfg.HSM.Module != "" {
+		note("hsm: module", readable(cfg.HSM.Module))
+	}
+	_, err = cfg.Attestation()
+	if err != nil {
+		all = append(all, err) // which names the setting
+	}
+	for id, c := range node.Clusters(cfg, slog.New(slog.DiscardHandler)) {
+		if a, err := c.Probe(ctx); a.Zones < 2 {
+			problem := fmt.Errorf("hsm_cluster %q: %d HSMs answer, in %d zones; new keys need two", id, a.HSMs, a.Zones)
+			if err != nil {
+				problem = fmt.Errorf("%w: %w", problem, err) // in one line
+			}
+			all = append(all, problem)
+		}
+	}
+	if cfg.Backup != nil {
+		note("backup: directory", writable(cfg.Backup.Directory))
+		if len(cfg.Backup.Command) > 0 {
+			_, err := exec.LookPath(cfg.Backup.Command[0])
+			note("backup: command", err)
+		}
+	}
+	for i := range cfg.Events {
+		if file := cfg.Events[i].TokenFile; file != "" {
+			_, err := textfile.Read(file)
+			note(fmt.Sprintf("events %q: token_file", cfg.Events[i].Name), err)
+		}
+		if file := cfg.Events[i].File; file != "" {
+			note(fmt.Sprintf("events %q: file", cfg.Events[i].Name), writable(filepath.Dir(file)))
+		}
+	}
+	running := false
+	if c, err := net.Dial("unix", cfg.AdminSocket); err == nil {
+		running = c.Close() == nil
+	}
+	for i := range cfg.Listeners {
+		l := &cfg.Listeners[i]
+		_, err := node.NewEndpoint(ctx, l, terminal.NewLogger(cfg.Log))
+		if err != nil {
+			all = append(all, err) // which names the listener
+		}
+		setting := fmt.Sprintf("listener %q", l.Name)
+		if l.CertFile != "" {
+			note(setting, usableCertificate(l.CertFile, l.KeyFile))
+		}
+		if !running {
+			note(setting+": address", free(l.Address))
+		}
+	}
+	if cfg.Cluster != nil && !running {
+		note("cluster: address", free(cfg.Cluster.Address))
+	}
+	return all
+}
+
+// writable checks that a directory can be written, or created if it does not exist.
+func writable(dir string) error {
+	for {
+		info, err := os.Stat(dir)
+		if errors.Is(err, fs.ErrNotExist) && filepath.Dir(dir) != dir {
+			dir = filepath.Dir(dir)
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if !info.IsDir() {
+			return fmt.Errorf("%s is not a directory", dir)
+		}
+		if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
+			return fmt.Errorf("this user (%d) may not write into %s: %w", os.Geteuid(), dir, err)
+		}
+		return nil
+	}
+}
+
+func readable(path string) error {
+	f, err := os.Open(path)
+	if err == nil {
+		err = f.Close()
+	}
+	return err
+}
+
+// free checks that an address can be listened on.
+func free(address string) error {
+	l, err := net.Listen("tcp", address)
+	if err == nil {
+		err = l.Close()
+	}
+	return err
+}
+
+func usableCertificate(cert, key string) error {
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	if err != nil {
+		return err
+	}
+	if until := pair.Leaf.NotAfter; time.Now().After(until) {
+		return fmt.Errorf("the certificate in %s expired on %s", cert, until.UTC().Format(time.RFC3339))
+	}
+	return nil
+}

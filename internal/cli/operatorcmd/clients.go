@@ -1,0 +1,118 @@
+package operatorcmd
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/api/acts"
+	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/clientenv"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/terminal"
+)
+
+func envCommand() *cobra.Command {
+	var f admin.Flags
+	var credentials bool
+	var host, ca, account string
+	cmd := &cobra.Command{
+		Use: "env", Short: "Print what a client of the region needs, as shell commands", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Print what a client of the region needs, as shell commands: endpoints, region and the certificate authority to trust. They work in\n" +
+			"every POSIX shell, on this machine and others.\n\n" +
+			"With --credentials, on a node's own machine, it adds credentials of the account's root user for an hour. This is audited, and\n" +
+			"they are stored nowhere. They work for KMS and STS; IAM requires the root user's own access key, as in AWS.",
+		Example: `  eval "$(trent operator env --credentials)"` + "\n  aws kms create-key",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var s node.ClientSettings
+			if credentials && f.Remote() != "" {
+				return exit.Usage(errors.New("--credentials works over the node's socket only: leave out --endpoint, and unset " + admin.EndpointEnv))
+			}
+			if err := f.Call(cmd.Context(), acts.GetClientSettings.Pattern, nil, &s); err != nil {
+				return err
+			}
+			if err := adjustSettings(&s, host, ca); err != nil {
+				return exit.Usage(err)
+			}
+			var c *node.ClientCredentials
+			if credentials {
+				if err := f.Call(cmd.Context(), acts.CreateClientCredentials.Pattern, node.CredentialsWish{Account: account}, &c); err != nil {
+					return err
+				}
+			}
+			return f.Print(cmd.OutOrStdout(), struct {
+				node.ClientSettings
+				Credentials *node.ClientCredentials `json:"credentials,omitempty"`
+			}{s, c}, func(w io.Writer) error {
+				_, err := io.WriteString(w, settingsLines(&s, c))
+				return err
+			})
+		},
+	}
+	f.Add(cmd)
+	cmd.Flags().BoolVar(&credentials, "credentials", false, "add credentials of the root user for an hour")
+	cmd.Flags().StringVar(&account, "account", "", "account of the credentials (default: the region's first)")
+	cmd.Flags().StringVar(&host, "host", "", "name, or name:port, at which clients reach the region, such as the load balancer's")
+	cmd.Flags().StringVar(&ca, "ca", "", "file with the certificates that clients must trust, PEM")
+	return cmd
+}
+
+// adjustSettings sets what the node cannot know.
+func adjustSettings(s *node.ClientSettings, host, ca string) error {
+	if host != "" {
+		scheme, rest, _ := strings.Cut(s.Endpoint, "://")
+		_, port, err := net.SplitHostPort(rest)
+		if err != nil {
+			return err
+		}
+		if name, given, err := net.SplitHostPort(host); err == nil {
+			host, port = name, given
+		}
+		if !config.HostName(host) && net.ParseIP(host) == nil {
+			return fmt.Errorf("--host %s is neither a DNS name nor an IP address, with or without a port", host)
+		}
+		s.Endpoint = scheme + "://" + net.JoinHostPort(host, port)
+	}
+	if ca == "" {
+		return nil
+	}
+	text, err := textfile.Read(ca)
+	if err != nil {
+		return err
+	}
+	if !x509.NewCertPool().AppendCertsFromPEM(text) {
+		return fmt.Errorf("%s contains no PEM certificate", ca)
+	}
+	s.CA, s.Issuer = string(text), ""
+	return nil
+}
+
+// settingsLines renders the settings for a shell. Certificates go into a file in the user's home, since SDKs want a path.
+func settingsLines(s *node.ClientSettings, c *node.ClientCredentials) string {
+	var b strings.Builder
+	_, rest, _ := strings.Cut(s.Endpoint, "://")
+	host, _, _ := net.SplitHostPort(rest)
+	e := clientenv.Env{Endpoint: s.Endpoint, Region: s.Region, Host: host}
+	if c != nil {
+		e.KeyID, e.Secret, e.Token = c.AccessKeyID, []byte(c.SecretAccessKey), c.SessionToken
+		fmt.Fprintf(&b, "# The credentials expire at %s.\n", c.Expiration.Format(time.RFC3339))
+	}
+	if s.Issuer != "" {
+		fmt.Fprintf(&b, "# Clients must trust %s, which issued the endpoint's certificate: give its own certificate with --ca.\n", terminal.InLine(s.Issuer))
+	}
+	if s.CA != "" {
+		file := `"$HOME/.trent/` + s.Region + `-ca.pem"`
+		fmt.Fprintf(&b, "mkdir -p \"$HOME/.trent\"\nprintf '%%s\\n' %s >%s\nexport AWS_CA_BUNDLE=%s\nexport NODE_EXTRA_CA_CERTS=%s\n", clientenv.ShellQuote(strings.TrimSpace(s.CA)), file, file, file)
+	}
+	return b.String() + e.Lines()
+}

@@ -1,0 +1,115 @@
+package operatorcmd
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/api/acts"
+	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/node"
+)
+
+func debugCommand() *cobra.Command {
+	return cli.Group("debug", "Help to diagnose faults", debugBundleCommand())
+}
+
+func debugBundleCommand() *cobra.Command {
+	var f admin.Flags
+	cmd := &cobra.Command{
+		Use: "bundle FILE.tar.gz", Short: "Collect what helps to diagnose a fault, without secrets", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Collect what helps to diagnose a fault: status, members, health, metrics, goroutines, versions and the configuration without\n" +
+			"values that could be secret. The bundle contains no key, credential, policy or name of a key.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var parts []node.DebugPart
+			if err := f.Call(cmd.Context(), acts.GetDebugBundle.Pattern, nil, &parts); err != nil {
+				return err
+			}
+			if f.Socket == "" && f.Remote() == "" {
+				path, err := config.Find(f.Config)
+				if err != nil {
+					return err
+				}
+				text, err := textfile.Read(path)
+				if err != nil {
+					return err
+				}
+				parts = append(parts, node.DebugPart{Name: "config.hcl", Data: redactConfig(text)})
+			}
+			if err := writeBundle(args[0], parts); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), map[string]any{"file": args[0], "parts": len(parts)}, func(w io.Writer) error {
+				_, err := fmt.Fprintf(w, "%s: %d files\n", args[0], len(parts))
+				return err
+			})
+		},
+	}
+	f.Add(cmd)
+	return cmd
+}
+
+var (
+	// setting is one line of a configuration: a name and a value.
+	setting = regexp.MustCompile(`^(\s*)([a-z0-9_]+)(\s*=\s*)(.*)$`)
+	block   = regexp.MustCompile(`^\s*[a-z0-9_]+(\s+"[^"]*")*\s*\{\s*(#.*)?$|^\s*\}\s*(#.*)?$|^\s*(#.*)?$`)
+	// shown are the settings whose values are printed. Whoever adds a setting decides whether it belongs here.
+	shown = []string{
+		"region", "partition", "account", "data_dir", "module", "token", "sessions", "allow_host_unwrap", "allow_oaep_sha1_transport", "serial",
+		"address", "advertise", "advertise_env", "tls_min_version", "plain_http", "serves", "proxy_protocol", "tls_terminated", "dir", "fsync", "interval",
+		"segment_size", "segment_age", "keep_days", "keep_size", "compress", "max_in_flight", "request_timeout", "quota_profile", "election_timeout", "drain_delay", "listen", "level", "format",
+		"admin_socket", "pin_file", "tls_cert_file", "tls_key_file",
+	}
+)
+
+// redactConfig omits comments, unknown lines, and the values of settings that are not known to be harmless.
+func redactConfig(text []byte) []byte {
+	var out bytes.Buffer
+	for line := range bytes.Lines(text) {
+		line = bytes.TrimRight(line, "\r\n")
+		m := setting.FindSubmatch(line)
+		switch {
+		case m != nil && slices.Contains(shown, string(m[2])):
+			value, _, _ := bytes.Cut(m[4], []byte(" #"))
+			fmt.Fprintf(&out, "%s%s%s%s\n", m[1], m[2], m[3], value)
+		case m != nil:
+			fmt.Fprintf(&out, "%s%s%s[redacted]\n", m[1], m[2], m[3])
+		case block.Match(line):
+			line, _, _ = bytes.Cut(line, []byte("#"))
+			fmt.Fprintf(&out, "%s\n", line)
+		default:
+			fmt.Fprintln(&out, "[redacted]")
+		}
+	}
+	return out.Bytes()
+}
+
+func writeBundle(path string, parts []node.DebugPart) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	z := gzip.NewWriter(f)
+	t := tar.NewWriter(z)
+	for _, p := range parts {
+		if err == nil {
+			err = t.WriteHeader(&tar.Header{Name: "trent-debug/" + p.Name, Mode: 0o600, Size: int64(len(p.Data)), ModTime: time.Now()})
+		}
+		if err == nil {
+			_, err = t.Write(p.Data)
+		}
+	}
+	return errors.Join(err, t.Close(), z.Close(), f.Close())
+}

@@ -1,0 +1,201 @@
+package operatorcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/api/acts"
+	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/region/membership"
+)
+
+func joinTokenCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "join-token", Short: "Tokens with which nodes join the region"}
+	var f admin.Flags
+	var life time.Duration
+	create := &cobra.Command{
+		Use: "create", Short: "Create a token with which one node can join, once", Args: cli.Arguments(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := checkLife(life); err != nil {
+				return err
+			}
+			var given node.JoinTokenGiven
+			if err := f.Call(cmd.Context(), acts.CreateJoinToken.Pattern, node.JoinTokenWish{Life: life.String()}, &given); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), given, func(w io.Writer) error {
+				_, err := fmt.Fprintln(w, given.Token)
+				return err
+			})
+		},
+	}
+	f.Add(create)
+	create.Flags().DurationVar(&life, "life", membership.DefaultTokenLife, "how long the token is valid")
+	cmd.AddCommand(create)
+	return cmd
+}
+
+// checkLife refuses an invalid --life as a mistake in the command line. The node enforces the upper limit.
+func checkLife(life time.Duration) error {
+	if life <= 0 {
+		return exit.Usage(fmt.Errorf("--life %s is not a duration such as 30m", life))
+	}
+	return nil
+}
+
+func membersCommand() *cobra.Command {
+	return admin.Showing(&cobra.Command{
+		Use: "members", Short: "List the nodes of the region as its leader sees them", Args: cli.Arguments(cobra.NoArgs),
+	}, acts.ListMembers, printMembers)
+}
+
+func printMembers(out io.Writer, all []membership.MemberInfo) error {
+	t := cli.NewTable(out, "NODE\tADDRESS\tROLE\tAPPLIED\tLAST CONTACT\tLEVEL\tJOINED")
+	for _, m := range all {
+		contact, applied := "now", strconv.FormatUint(m.Applied, 10)
+		if !m.Reachable {
+			contact, applied = "never", "?"
+			if !m.LastContact.IsZero() {
+				contact = time.Since(m.LastContact).Round(time.Second).String() + " ago"
+			}
+		}
+		address, level, joined := m.Address, "-", "-" // a node without a cluster block has none of them
+		if address == m.ID {
+			address = "-"
+		}
+		if !m.JoinedAt.IsZero() {
+			level, joined = strconv.Itoa(m.FeatureLevel), m.JoinedAt.Format(time.RFC3339)
+		}
+		t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s", m.ID, address, memberRole(&m), applied, contact, level, joined)
+	}
+	return t.Flush()
+}
+
+func memberRole(m *membership.MemberInfo) string {
+	switch {
+	case m.Pending:
+		return "admitted"
+	case m.Leader:
+		return "leader"
+	case m.Voter:
+		return "voter"
+	}
+	return "catching up"
+}
+
+// removal describes what remove did, or would do.
+type removal struct {
+	Node   string `json:"node"`
+	DryRun bool   `json:"dryRun,omitempty"`
+}
+
+func removeCommand() *cobra.Command {
+	var f admin.Flags
+	var done removal
+	cmd := &cobra.Command{
+		Use: "remove NODE", Short: "Remove a node from the region for good", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Remove a node from the region for good: its id is never used again. This is refused if the remaining nodes would have no\n" +
+			"majority. The node's HSM still holds the region's domain key.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var err error
+			if done.Node, err = memberID(cmd.Context(), &f, args[0]); err != nil {
+				return err
+			}
+			request, text := acts.RemoveMember.For(done.Node), "Node %s was removed. Its HSM still holds the domain key: destroy the key there.\n"
+			if done.DryRun {
+				request, text = request+"?dry-run=1", "Node %s would be removed for good. Its HSM would still hold the domain key. Nothing was done.\n"
+			}
+			if err := f.Call(cmd.Context(), request, nil, &struct{}{}); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), done, func(w io.Writer) error {
+				_, err := fmt.Fprintf(w, text, done.Node)
+				return err
+			})
+		},
+	}
+	f.Add(cmd)
+	cmd.Flags().BoolVar(&done.DryRun, "dry-run", false, "show whether the removal would be refused, and do nothing")
+	return cmd
+}
+
+func stepDownCommand() *cobra.Command {
+	var f admin.Flags
+	cmd := &cobra.Command{
+		Use: "step-down", Short: "Make the leader hand leadership to another node", Args: cli.Arguments(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return f.Call(cmd.Context(), acts.StepDown.Pattern, nil, &struct{}{})
+		},
+	}
+	f.Add(cmd)
+	return cmd
+}
+
+func statusCommand() *cobra.Command {
+	var f admin.Flags
+	var digest bool
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show the condition of the node on this machine", Args: cli.Arguments(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var s node.Status
+			request := acts.GetStatus.Pattern
+			if digest {
+				request += "?digest=1"
+			}
+			if err := f.Call(cmd.Context(), request, nil, &s); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), s, func(w io.Writer) error { return printStatus(w, &s) })
+		},
+	}
+	f.Add(cmd)
+	cmd.Flags().BoolVar(&digest, "digest", false, "add the digest of the state, which is the same on all nodes that have applied the same index")
+	return cmd
+}
+
+func printStatus(w io.Writer, s *node.Status) error {
+	until, vote := "none", "no vote yet"
+	if s.Voter {
+		vote = "has a vote"
+	}
+	if !s.CertUntil.IsZero() {
+		until = "until " + s.CertUntil.UTC().Format(time.RFC3339)
+	}
+	_, err := fmt.Fprintf(w, `region       %s
+node         %s
+cluster      %s
+version      %s
+state        %s, term %d, %s (%s in the region)
+leader       %s
+log          %d applied of %d
+region time  %s
+certificate  %s
+health       %s
+domain key   version %d%s
+`, s.Region, s.NodeID, s.ClusterID, s.Version, s.State, s.Term, vote, cli.Count(s.Voters, "voter"), cmp.Or(s.LeaderID, "none"), s.AppliedIndex, s.LastIndex,
+		s.RegionTime.Format(time.RFC3339Nano), until, s.Health, s.DomainKey, rotationWord(s.Rotation))
+	if err == nil && s.IdentityHome != "" {
+		refused := ""
+		if s.IdentityLimit > 0 && *s.IdentitySeconds > s.IdentityLimit {
+			refused = fmt.Sprintf(": over identity_max_staleness (%.0fs), so requests that they sign are refused", s.IdentityLimit)
+		}
+		_, err = fmt.Fprintf(w, "identities   decided in %s, %.0fs old%s\n", s.IdentityHome, *s.IdentitySeconds, refused)
+	}
+	if err == nil && len(s.Regions) > 0 {
+		if _, err = fmt.Fprintln(w); err == nil {
+			err = printRegions(w, s.Regions)
+		}
+	}
+	if err == nil && s.Digest != "" {
+		_, err = fmt.Fprintf(w, "digest       %s\n", s.Digest)
+	}
+	return err
+}

@@ -1,0 +1,74 @@
+package operatorcmd
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/api/acts"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/node"
+)
+
+func nodesCommand() *cobra.Command {
+	return admin.Showing(&cobra.Command{
+		Use: "nodes", Short: "Show the condition of each node: version, HSM, disks, snapshots, certificates", Args: cli.Arguments(cobra.NoArgs),
+	}, acts.ListNodes, func(out io.Writer, all node.AllFacts) error {
+		t := cli.NewTable(out, "NODE\tVERSION\tHEALTH\tHSM\tFREE SPACE\tSNAPSHOT\tCERTIFICATE UNTIL")
+		for _, f := range all.Nodes {
+			t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s", f.ID, f.Version, trouble(f), strings.TrimSpace(f.HSM.Kind+" "+f.HSM.Label), freeSpace(f), savedAt(f), day(f.CertificateUntil))
+		}
+		for id, why := range all.Silent {
+			t.Row("%s\t\t%s\t\t\t\t", id, why)
+		}
+		return t.Flush()
+	})
+}
+
+// trouble returns what is wrong with a node, "ok" if nothing is.
+func trouble(f *node.Facts) string {
+	var all []string
+	for part, state := range f.Health {
+		if state != "ok" {
+			first, _, _ := strings.Cut(state, "\n") // details follow in operator status
+			all = append(all, part+": "+first)
+		}
+	}
+	slices.Sort(all)
+	if len(all) == 0 {
+		return "ok"
+	}
+	return strings.Join(all, "; ")
+}
+
+func freeSpace(f *node.Facts) string {
+	least := int64(-1)
+	for _, d := range f.Disks {
+		if least < 0 || d.Free < least {
+			least = d.Free
+		}
+	}
+	return fmt.Sprintf("%.1f GB", float64(max(least, 0))/1e9)
+}
+
+func savedAt(f *node.Facts) string {
+	switch {
+	case f.Snapshots == nil:
+		return "-"
+	case f.Snapshots.SavedAt.IsZero():
+		return "none yet"
+	}
+	return f.Snapshots.SavedAt.Format(time.RFC3339)
+}
+
+func day(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.UTC().Format(time.DateOnly)
+}

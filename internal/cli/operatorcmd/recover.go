@@ -1,0 +1,190 @@
+package operatorcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/api/acts"
+	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/region"
+)
+
+func recoverCommand() *cobra.Command {
+	return cli.Group("recover", "Recover from a lost majority or lost root credentials, on the node's own machine", recoverQuorumCommand(), recoverRootCommand())
+}
+
+// quorumReport is what recover quorum says.
+type quorumReport struct {
+	Region     string `json:"region"`
+	OldCluster string `json:"oldCluster"`
+	ClusterID  string `json:"clusterId,omitempty"` // empty in a dry run
+	NodeID     string `json:"nodeId"`
+	LastIndex  uint64 `json:"lastIndex"`
+	Term       uint64 `json:"term"`
+	Accounts   int    `json:"accounts"`
+	Keys       int    `json:"keys"`
+	// Left are the nodes of the old cluster, which the new one does not have.
+	Left []string `json:"left"`
+	Kept string   `json:"kept,omitempty"` // where the old state is
+	// Reissued are the listeners whose certificates the region's own authority issues, which is a new one.
+	Reissued []string `json:"reissued,omitempty"`
+	DryRun   bool     `json:"dryRun,omitempty"`
+}
+
+func recoverQuorumCommand() *cobra.Command {
+	var path string
+	var form cli.Format
+	var dryRun, yes bool
+	cmd := &cobra.Command{
+		Use: "quorum", Short: "Begin a new cluster with what this node has, when the majority is lost for good", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Begin a new cluster of the region with what this node has, when the majority of the nodes is lost for good. The server must not\n" +
+			"be running, and no other node of the old cluster may ever run again: empty their data directories and join them as new nodes.\n\n" +
+			"Run it with --dry-run on every node that is left and take the one with the highest term and, among those, last index. Changes\n" +
+			"that only lost nodes had are lost, acknowledged or not; a change that this node had and that was never acknowledged counts.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			cfg, err := config.Load(path)
+			if err != nil {
+				return exit.Usage(err)
+			}
+			if err := cli.ProtectProcess(); err != nil {
+				return err
+			}
+			r, err := recoverQuorum(cmd.Context(), cfg, dryRun, yes)
+			if err != nil {
+				return err
+			}
+			if form == cli.FormatJSON {
+				return encode(cmd.OutOrStdout(), r)
+			}
+			return printQuorum(cmd.OutOrStdout(), r)
+		},
+	}
+	cmd.Flags().StringVar(&path, "config", "", config.Usage)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what this node has and do nothing")
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the other nodes never run again")
+	cli.FormatFlag(cmd, &form)
+	return cmd
+}
+
+func printQuorum(out io.Writer, r *quorumReport) error {
+	_, err := fmt.Fprintf(out, "region %s, cluster %s\nnode %s: term %d, last index %d; %s, %s\nother nodes of the old cluster: %s\n",
+		r.Region, r.OldCluster, r.NodeID, r.Term, r.LastIndex, cli.Count(r.Accounts, "account"), cli.Count(r.Keys, "key"), cmp.Or(strings.Join(r.Left, ", "), "none"))
+	if r.DryRun {
+		_, e := fmt.Fprintln(out, "nothing was done")
+		return errors.Join(err, e)
+	}
+	_, e := fmt.Fprintf(out, "This node is the one node of cluster %s now; the old state is in %s.\nStart it with 'trent server', and join further nodes as new ones.\n%s\n",
+		r.ClusterID, r.Kept, newAuthority(r.Reissued))
+	return errors.Join(err, e)
+}
+
+// reissued returns the listeners whose certificates the region's own authority issues.
+func reissued(cfg *config.File) (names []string) {
+	for i := range cfg.Listeners {
+		if cfg.Listeners[i].Issued {
+			names = append(names, cfg.Listeners[i].Name)
+		}
+	}
+	return names
+}
+
+// newAuthority says what the certificate authority of a new cluster means for clients.
+func newAuthority(reissued []string) string {
+	if len(reissued) == 0 {
+		return "The region has a new certificate authority. Clients need nothing new: it issues no listener's certificate."
+	}
+	return fmt.Sprintf("The region has a new certificate authority, which issues the certificates of these listeners: %s.\n"+
+		"Clients that trusted the old one need what 'trent operator env' prints once the node runs.", strings.Join(reissued, ", "))
+}
+
+func recoverQuorum(ctx context.Context, cfg *config.File, dryRun, yes bool) (*quorumReport, error) {
+	st, on, err := node.LoadStopped(cfg, dryRun || !yes)
+	if err != nil {
+		return nil, err
+	}
+	g := st.Region()
+	if g == nil {
+		return nil, errors.New("the node holds no region")
+	}
+	r := &quorumReport{Region: g.Name, OldCluster: on.Identity.ClusterID, NodeID: on.Identity.NodeID, LastIndex: on.LastIndex, Term: on.Term, Left: []string{}, DryRun: dryRun}
+	for a := range st.Accounts("") {
+		r.Accounts++
+		for range st.Keys(a.ID, "") {
+			r.Keys++
+		}
+	}
+	_, servers := st.Config()
+	for _, s := range servers.Servers {
+		if string(s.ID) != r.NodeID {
+			r.Left = append(r.Left, fmt.Sprintf("%s (%s)", s.ID, s.Address))
+		}
+	}
+	switch {
+	case dryRun:
+		return r, nil
+	case !yes:
+		others := "there is no other node"
+		if len(r.Left) > 0 {
+			others = "these nodes must never run again: " + strings.Join(r.Left, ", ")
+		}
+		return nil, exit.Held(fmt.Errorf("a new cluster begins with what node %s has (term %d, last index %d), and %s. Confirm with --yes",
+			r.NodeID, r.Term, r.LastIndex, others))
+
+	}
+	b := &node.Birth{Config: cfg, Log: terminal.NewLoggerFrom("warn", cfg.Log), State: st, Event: region.OperatorEvent{Name: "RecoverQuorum", Details: []region.Note{
+		{Name: "oldCluster", Value: r.OldCluster}, {Name: "lastIndex", Value: fmt.Sprint(r.LastIndex)}, {Name: "lost", Value: strings.Join(r.Left, ", ")},
+	}}}
+	if err := b.Run(ctx); err != nil {
+		return nil, fmt.Errorf("recover: %w (what was there before is untouched)", err)
+	}
+	r.ClusterID, r.Kept, r.Reissued = b.Rein.ClusterID, b.Kept, reissued(cfg)
+	return r, nil
+}
+
+func recoverRootCommand() *cobra.Command {
+	var f admin.Flags
+	var in node.RootWish
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use: "root-credentials", Short: "Make new root credentials of an account, over the node's own socket", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Make new root credentials of an account, over the socket of the node on this machine, which only its user and root can open.\n" +
+			"It is audited. With --revoke-old the root user's other access keys are deleted.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if dryRun {
+				return f.Print(cmd.OutOrStdout(), map[string]any{"account": in.Account, "revokeOld": in.RevokeOld, "dryRun": true}, func(w io.Writer) error {
+					what := "would make an access key of the root user"
+					if in.RevokeOld {
+						what += " and delete all its other access keys"
+					}
+					_, err := fmt.Fprintln(w, what+"; nothing was done")
+					return err
+				})
+			}
+			f.Local = f.Endpoint == "" // the environment's endpoint is not for what only the socket does
+			var given node.RootGiven
+			if err := f.Call(cmd.Context(), acts.RecoverRootCredentials.Pattern, in, &given); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), given, func(w io.Writer) error {
+				_, err := fmt.Fprintf(w, "Root credentials of account %s. They are shown once:\n\n  AWS_ACCESS_KEY_ID=%s\n  AWS_SECRET_ACCESS_KEY=%s\n", given.Account, given.AccessKeyID, given.SecretAccessKey)
+				return err
+			})
+		},
+	}
+	f.Add(cmd)
+	cmd.Flags().StringVar(&in.Account, "account", "", "account, that of the configuration if empty")
+	cmd.Flags().BoolVar(&in.RevokeOld, "revoke-old", false, "delete the root user's other access keys")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "do nothing")
+	return cmd
+}

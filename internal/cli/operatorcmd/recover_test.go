@@ -1,0 +1,36 @@
+package operatorcmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/trentkms/trent/cmd/trent/config"
+)
+
+// TestNewClusterNamesItsAuthority: whoever begins a new cluster is told that it has another certificate authority, and what clients need.
+func TestNewClusterNamesItsAuthority(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		listeners []config.Listener
+		want      string
+	}{
+		{"issued", []config.Listener{{Name: "api", Issued: true}, {Name: "ops"}}, "these listeners: api.\nClients that trusted the old one need what 'trent operator env' prints"},
+		{"from files", []config.Listener{{Name: "api", CertFile: "cert.pem"}}, "Clients need nothing new"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			names := reissued(&config.File{Listeners: c.listeners})
+			var recovered, restored strings.Builder
+			if err := printQuorum(&recovered, &quorumReport{ClusterID: "new", Reissued: names}); err != nil {
+				t.Fatal(err)
+			}
+			if err := (&restoring{}).print(&restored, &restoreReport{Snapshot: &snapshotReport{}, ClusterID: "new", Reissued: names}); err != nil {
+				t.Fatal(err)
+			}
+			for command, text := range map[string]string{"recover quorum": recovered.String(), "snapshot restore": restored.String()} {
+				if !strings.Contains(text, "has a new certificate authority") || !strings.Contains(text, c.want) {
+					t.Errorf("%s says\n%s", command, text)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,139 @@
+package operatorcmd
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trentkms/trent/cluster"
+	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/clitest"
+	"github.com/trentkms/trent/region/membership"
+)
+
+// A refusal that the operator can resolve has its own exit code, and a dry run answers like the command itself.
+func TestRemoveIsRefused(t *testing.T) {
+	s := clitest.Serve(t, Command)
+	self := s.Node.Cluster().Identity().NodeID
+	for _, flags := range [][]string{nil, {"--dry-run"}} {
+		_, err := s.Trent(s.ID, s.Secret, append([]string{"operator", "remove", self}, flags...)...)
+		if err == nil || exit.Code(err) != exit.CodeHeld || !strings.Contains(err.Error(), cluster.ErrQuorum.Error()) {
+			t.Errorf("remove the only node %v: %v, exit code %d", flags, err, exit.Code(err))
+		}
+		_, err = s.Trent(s.ID, s.Secret, append([]string{"operator", "remove", "nobody"}, flags...)...)
+		if err == nil || exit.Code(err) != exit.CodeFailed {
+			t.Errorf("remove nobody %v: %v", flags, err)
+		}
+	}
+}
+
+// writeNodeConfig writes the configuration file of a node with an embedded HSM.
+func writeNodeConfig(t *testing.T, path string, f *config.File) {
+	t.Helper()
+	text := fmt.Sprintf("region = %q\naccount = %q\ndata_dir = %q\nhsm \"embedded\" {\n  pin_file = %q\n}\nlistener \"api\" {\n  address = \"127.0.0.1:0\"\n  plain_http = true\n}\naudit {\n  dir = %q\n}\n",
+		f.Region, f.Account, f.DataDir, f.HSM.PINFile, f.Audit.Dir)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A damaged snapshot is reported as damaged before its header is used.
+func TestRestoreOfADamagedHeader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("opens tokens again and again, which takes long under the race detector and has no concurrency of its own")
+	}
+	s := clitest.Serve(t, Command)
+	dir := t.TempDir()
+	file, conf := filepath.Join(dir, "s"), filepath.Join(dir, "node.hcl")
+	if out, err := s.Trent(s.ID, s.Secret, "operator", "snapshot", "save", file); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := bytes.Index(b, []byte(s.File.Region))
+	if at < 0 {
+		t.Fatal("the header does not name the region")
+	}
+	b[at] ^= 1
+	if err := os.WriteFile(file, b, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	other := *s.File
+	other.DataDir = filepath.Join(dir, "data")
+	other.Audit = &config.Audit{Dir: filepath.Join(other.DataDir, "audit")}
+	writeNodeConfig(t, conf, &other)
+	_, err = s.Trent(s.ID, s.Secret, "operator", "snapshot", "restore", file, "--config", conf, "--accept-revival")
+	if err == nil || exit.Code(err) != exit.CodeFailed || !strings.Contains(err.Error(), "digest does not match") {
+		t.Errorf("%v, exit code %d", err, exit.Code(err))
+	}
+	if _, err := os.Stat(filepath.Join(dir, "data")); !os.IsNotExist(err) {
+		t.Errorf("the data directory was touched: %v", err)
+	}
+}
+
+// Tables show a question mark for unknown values, not a zero.
+func TestMembersThatDoNotAnswer(t *testing.T) {
+	var out bytes.Buffer
+	m := membership.MemberInfo{Member: cluster.Member{ID: "n1", Address: "a:1", Voter: true, LastContact: time.Now().Add(-time.Minute)}}
+	if err := printMembers(&out, []membership.MemberInfo{m}); err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Fields(strings.Split(out.String(), "\n")[1]); got[2] != "voter" || got[3] != "?" {
+		t.Errorf("printed %q", out.String())
+	}
+}
+
+func TestPrintSnapshot(t *testing.T) {
+	for _, c := range []struct {
+		who  []string
+		want string
+	}{{nil, "wrapped for nobody: an HSM that holds it is needed\n"}, {[]string{"n1", "n2"}, "wrapped for n1, n2\n"}} {
+		var out bytes.Buffer
+		if err := printSnapshot(&out, &snapshotReport{DomainKeys: []snapshotDomain{{Version: 1, ID: "d", WrappedFor: c.who}}}); err != nil || !strings.Contains(out.String(), c.want) {
+			t.Errorf("%q, %v", out.String(), err)
+		}
+	}
+}
+
+// TestPrintChanges: the list of a restore has no gaps for changes without a request, and says what comes back from other regions.
+func TestPrintChanges(t *testing.T) {
+	var out bytes.Buffer
+	r := &restoring{format: cli.FormatText}
+	if err := r.print(&out, &restoreReport{Snapshot: &snapshotReport{}, Lost: []trailChange{
+		{Event: "SynchronizeIdentities", Request: []byte("null")},
+		{Event: "CreateUser", Principal: "arn:p", Request: []byte(`{"userName":"ann"}`)},
+	}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"Z SynchronizeIdentities\n", `Z CreateUser by arn:p {"userName":"ann"}` + "\n", "the other regions send again"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in\n%s", want, out.String())
+		}
+	}
+}
+
+// init on a running node says that the region exists, and changes nothing.
+func TestInitOfARunningNode(t *testing.T) {
+	s := clitest.Serve(t, Command)
+	if err := s.Node.ServeAdmin(); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	err := runInit(t.Context(), s.File, &out, cli.FormatText)
+	if err == nil || exit.Code(err) != exit.CodeHeld || out.Len() > 0 {
+		t.Fatalf("%v, exit code %d, %s", err, exit.Code(err), out.String())
+	}
+	for _, want := range []string{"region " + s.File.Region + " exists already", "operator join-token create", "operator status"} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("no %q in %v", want, err)
+		}
+	}
+}

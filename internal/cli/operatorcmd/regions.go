@@ -1,0 +1,232 @@
+package operatorcmd
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/api/acts"
+	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/region/federation"
+	"github.com/trentkms/trent/region/membership"
+)
+
+// regionDone is the output of confirm and unfederate with --format json.
+type regionDone struct {
+	Region string `json:"region"`
+}
+
+func federateCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "federate", Short: "Federate with another region, so that multi-Region keys can be shared",
+		Long: "Federate with another region. Both operators consent: 'federate token REGION' in one region makes a token for the\n" +
+			"other one, and 'federate accept' there uses it. A region that is federated already introduces the newcomer to its\n" +
+			"other regions, whose operators consent with 'federate confirm'.",
+	}
+	cmd.AddCommand(federateTokenCommand(), federateAcceptCommand(), federateConfirmCommand())
+	return cmd
+}
+
+func federateTokenCommand() *cobra.Command {
+	var f admin.Flags
+	var life time.Duration
+	cmd := &cobra.Command{
+		Use: "token REGION", Short: "Create a token with which the region of that name can federate with this one, once", Args: cli.Arguments(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkLife(life); err != nil {
+				return err
+			}
+			var given node.JoinTokenGiven
+			if err := f.Call(cmd.Context(), acts.CreateFederationToken.Pattern, node.RegionTokenWish{Region: args[0], Life: life.String()}, &given); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), given, func(w io.Writer) error {
+				_, err := fmt.Fprintln(w, given.Token)
+				return err
+			})
+		},
+	}
+	f.Add(cmd)
+	cmd.Flags().DurationVar(&life, "life", membership.DefaultTokenLife, "how long the token is valid")
+	return cmd
+}
+
+func federateAcceptCommand() *cobra.Command {
+	var f admin.Flags
+	var file string
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use: "accept [TOKEN]", Short: "Federate with the region that issued a token", Args: cli.Arguments(cobra.MaximumNArgs(1)),
+		Long: "Federate with the region that issued a token, and consent to the regions that it is federated with: they become federated\n" +
+			"once their operators confirm. With --dry-run it only shows them. Other users can see a token on the command line in the list\n" +
+			"of processes: prefer --token-file.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			token, err := regionToken(args, file, cmd.InOrStdin())
+			if err != nil {
+				return exit.Usage(err)
+			}
+			var out federation.Accepted
+			if err := f.Call(cmd.Context(), acts.FederateRegion.Pattern, node.RegionAcceptWish{Token: token, DryRun: dryRun}, &out); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error { return printAccepted(w, &out) })
+		},
+	}
+	f.Add(cmd)
+	cmd.Flags().StringVar(&file, "token-file", "", "file with the token, - for standard input")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the regions that this one would be federated with")
+	return cmd
+}
+
+// maxTokenFile bounds the file of a federation token, in bytes.
+const maxTokenFile = 32 << 10
+
+func regionToken(args []string, file string, stdin io.Reader) (string, error) {
+	if (len(args) == 0) == (file == "") {
+		return "", errors.New("give the token, or its file with --token-file")
+	}
+	if file == "" {
+		return args[0], nil
+	}
+	from := stdin
+	if file != "-" {
+		opened, err := os.Open(file)
+		if err != nil {
+			return "", fmt.Errorf("read the token: %w", err)
+		}
+		defer func() { _ = opened.Close() }()
+		from = opened
+	}
+	b, err := io.ReadAll(io.LimitReader(from, maxTokenFile))
+	if err != nil {
+		return "", fmt.Errorf("read the token: %w", err)
+	}
+	defer clear(b)
+	text, err := textfile.Decode(b)
+	if err != nil {
+		return "", fmt.Errorf("the token: %w", err)
+	}
+	defer clear(text)
+	return string(bytes.TrimSpace(text)), nil
+}
+
+func printAccepted(out io.Writer, a *federation.Accepted) error {
+	first := "This region is federated with:"
+	if a.DryRun {
+		first = "Nothing is changed. With this token the region would be federated with:"
+	}
+	_, _ = fmt.Fprintln(out, first)
+	t := cli.NewTable(out, "REGION\tSTATE\tADDRESSES\tAUTHORITY")
+	for _, r := range a.Regions {
+		t.Row("%s\t%s\t%s\t%s", r.Region, r.State, strings.Join(r.Addresses, " "), r.Authority)
+	}
+	if err := t.Flush(); err != nil || a.DryRun || !slices.ContainsFunc(a.Regions, func(r federation.AcceptedRegion) bool { return r.State == "pending" }) {
+		return err
+	}
+	return terminal.Say(out, "\nThose that are pending must still consent; 'trent operator regions' shows the commands.\n")
+}
+
+func federateConfirmCommand() *cobra.Command {
+	var f admin.Flags
+	cmd := &cobra.Command{
+		Use: "confirm REGION", Short: "Consent to a region that another one has introduced", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Consent to a region that another one has introduced. 'trent operator regions' shows it with the fingerprint of its\n" +
+			"authority; compare that with what the region's own operator sees before you consent.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.Call(cmd.Context(), acts.ConfirmRegion.For(args[0]), nil, &struct{}{}); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), regionDone{args[0]}, func(w io.Writer) error {
+				_, err := fmt.Fprintf(w, "This region consents to region %s: the two are federated as soon as they connect.\n", args[0])
+				return err
+			})
+		},
+	}
+	f.Add(cmd)
+	return cmd
+}
+
+func unfederateCommand() *cobra.Command {
+	var f admin.Flags
+	cmd := &cobra.Command{
+		Use: "unfederate REGION", Short: "End the federation with a region that no multi-Region key is shared with", Args: cli.Arguments(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.Call(cmd.Context(), acts.UnfederateRegion.For(args[0]), nil, &struct{}{}); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), regionDone{args[0]}, func(w io.Writer) error {
+				_, err := fmt.Fprintf(w, "Region %s is no longer federated with this one. Do the same there.\n", args[0])
+				return err
+			})
+		},
+	}
+	f.Add(cmd)
+	return cmd
+}
+
+func regionsCommand() *cobra.Command {
+	return admin.Showing(&cobra.Command{
+		Use: "regions", Short: "List this region and the regions that it knows", Args: cli.Arguments(cobra.NoArgs),
+	}, acts.ListRegions, printRegions)
+}
+
+func regionCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "region", Short: "Manage other regions, federation tokens, and the home of identities"}
+	var f admin.Flags
+	var wish node.RegionForgetWish
+	forget := &cobra.Command{
+		Use: "forget REGION", Short: "Give up a region that is lost for good", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Give up a region that is lost for good: nothing waits for it any more, and where it was primary another region of the\n" +
+			"set takes over. What it alone had is lost. Do this in every remaining region: they agree on the fence by themselves. It\n" +
+			"cannot be undone; the region can come back only as a new incarnation. With --dry-run it only shows what would happen.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var out federation.Forgetting
+			if err := f.Call(cmd.Context(), acts.ForgetRegion.For(args[0]), wish, &out); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error { return printForgetting(w, &out) })
+		},
+	}
+	f.Add(forget)
+	forget.Flags().BoolVar(&wish.DryRun, "dry-run", false, "only show what would happen")
+	forget.Flags().BoolVar(&wish.Force, "force", false, "forget the region although it is reachable")
+	cmd.AddCommand(forget, regionRenewCommand(), regionTrustCommand(), regionHomeCommand(), regionShareCommand(), regionTokenCommand())
+	return cmd
+}
+
+func printForgetting(w io.Writer, o *federation.Forgetting) error {
+	verb := "is forgotten"
+	if o.DryRun {
+		verb = "would be forgotten; nothing is changed"
+	}
+	_, err := fmt.Fprintf(w, "Region %s %s.\nfence                %d\nshared keys          %d, of which %d have their primary there\n",
+		o.Region, verb, o.Fence, o.KeysShared, o.PrimariesThere)
+	if err == nil && o.IdentityHome {
+		_, err = fmt.Fprintln(w, "It was the home of this region's identities; from then on they are decided here, starting from the present ones.")
+	}
+	if err == nil && o.Reachable {
+		_, err = fmt.Fprintln(w, "It is reachable, so it is not lost.")
+	}
+	switch {
+	case err != nil:
+	case len(o.Elsewhere) > 0:
+		_, err = fmt.Fprintf(w, "Not done yet: it must also be forgotten in %s, by their operators:\n\n  trent operator region forget %s\n\n"+
+			"Until then no region takes over the keys whose primary it was. 'trent operator regions' shows which regions are left.\n",
+			strings.Join(o.Elsewhere, ", "), o.Region)
+	case !o.DryRun:
+		_, err = fmt.Fprintln(w, "No other region still has to forget it.")
+	}
+	return err
+}

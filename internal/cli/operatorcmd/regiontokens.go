@@ -1,0 +1,60 @@
+package operatorcmd
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/api/acts"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/region/federation"
+)
+
+func regionTokenCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "token", Short: "Tokens with which other regions can federate with this one"}
+	list := admin.Showing(&cobra.Command{
+		Use: "list", Short: "List the valid tokens", Args: cli.Arguments(cobra.NoArgs),
+	}, acts.ListFederationTokens, printRegionTokens)
+	cmd.AddCommand(list, withdrawTokenCommand())
+	return cmd
+}
+
+func withdrawTokenCommand() *cobra.Command {
+	var f admin.Flags
+	cmd := &cobra.Command{
+		Use: "withdraw ID", Short: "Withdraw a token, so that nobody can federate with it", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Withdraw a token, by its id in 'trent operator region token list', so that nobody can federate with it any more. A federation\n" +
+			"that was made with it stays: 'trent operator unfederate' ends it.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.Call(cmd.Context(), acts.WithdrawFederationToken.For(args[0]), nil, &struct{}{}); err != nil {
+				return err
+			}
+			return f.Print(cmd.OutOrStdout(), tokenWithdrawn{args[0]}, func(w io.Writer) error {
+				_, err := fmt.Fprintf(w, "Nobody can federate with token %s any more.\n", args[0])
+				return err
+			})
+		},
+	}
+	f.Add(cmd)
+	return cmd
+}
+
+// tokenWithdrawn is the output of withdraw with --format json.
+type tokenWithdrawn struct {
+	ID string `json:"id"`
+}
+
+func printRegionTokens(out io.Writer, all []federation.TokenInfo) error {
+	t := cli.NewTable(out, "ID\tREGION\tCREATED\tEXPIRES\tUSED")
+	for _, k := range all {
+		used := "no"
+		if k.Used {
+			used = "yes"
+		}
+		t.Row("%s\t%s\t%s\t%s\t%s", k.ID, k.Region, k.CreatedAt.Format(time.RFC3339), k.ExpiresAt.Format(time.RFC3339), used)
+	}
+	return t.Flush()
+}
