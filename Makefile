@@ -7,7 +7,8 @@ GOFIPS140 ?= v1.0.0
 export GOFIPS140
 
 ROOT    := github.com/trentkms/trent
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+# Empty in a checkout without tags: the program then takes internal/node/VERSION.
+VERSION := $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS := -X $(ROOT)/internal/node.Version=$(VERSION)
 PACKAGES := ./...
 

@@ -8,11 +8,11 @@ RUN go mod download
 COPY . .
 
 FROM source AS build-static
-ARG VERSION=dev
+ARG VERSION=
 RUN CGO_ENABLED=0 GOFIPS140=v1.0.0 go build -trimpath -pgo cmd/trent/release.pgo -ldflags "-s -w -X github.com/trentkms/trent/internal/node.Version=${VERSION}" -o /out/trent ./cmd/trent
 
 FROM source AS build-pkcs11
-ARG VERSION=dev
+ARG VERSION=
 RUN CGO_ENABLED=1 GOFIPS140=v1.0.0 go build -trimpath -pgo cmd/trent/release.pgo -ldflags "-s -w -X github.com/trentkms/trent/internal/node.Version=${VERSION}" -o /out/trent ./cmd/trent
 
 FROM debian:bookworm-slim AS pkcs11

@@ -126,12 +126,16 @@ func newRelease(source, out string) (*release, error) {
 	if err != nil {
 		return nil, err
 	}
+	next, err := os.ReadFile(filepath.Join(source, "internal", "node", "VERSION"))
+	if err != nil {
+		return nil, err
+	}
 	// Otherwise files of another build would get into the checksums.
 	if err := errors.Join(os.RemoveAll(out), os.MkdirAll(out, 0o755)); err != nil {
 		return nil, err
 	}
 	work, err := os.MkdirTemp("", "trent-package-")
-	return &release{source, out, work, semantic(described), hash, time.Unix(unix, 0).UTC()}, err
+	return &release{source, out, work, semantic(described, strings.TrimSpace(string(next))), hash, time.Unix(unix, 0).UTC()}, err
 }
 
 var (
@@ -140,21 +144,26 @@ var (
 	later  = regexp.MustCompile(`^v(\d+\.\d+\.)(\d+)(?:-[0-9A-Za-z.]+)??(?:-(\d+)-(g[0-9a-f]+))?(-dirty)?$`)
 )
 
-// semantic turns the output of git describe into a semantic version: v1.2.3 becomes 1.2.3, and a later commit a development version of 1.2.4, so that
-// package managers consider it newer.
-func semantic(described string) string {
+// semantic turns the output of git describe into a semantic version. The tag v1.2.3 becomes 1.2.3, and any
+// other commit a development version of the next release. If that release has been tagged already, it is one
+// of 1.2.4, so that package managers consider it newer.
+func semantic(described, next string) string {
 	if m := tagged.FindStringSubmatch(described); m != nil && !strings.HasSuffix(described, "-dirty") {
 		return m[1]
 	}
-	if m := later.FindStringSubmatch(described); m != nil {
-		patch, _ := strconv.Atoi(m[2]) // only digits
-		version := fmt.Sprintf("%s%d-dev.%s", m[1], patch+1, cmp.Or(m[3], "0"))
-		if m[4] != "" {
-			version += "." + m[4]
-		}
-		return version + strings.ReplaceAll(m[5], "-", ".")
+	m := later.FindStringSubmatch(described)
+	if m == nil {
+		return next + "-dev." + strings.ReplaceAll(described, "-", ".")
 	}
-	return "0.0.0-dev." + strings.ReplaceAll(described, "-", ".")
+	if m[1]+m[2] == next {
+		patch, _ := strconv.Atoi(m[2]) // only digits
+		next = m[1] + strconv.Itoa(patch+1)
+	}
+	version := next + "-dev." + cmp.Or(m[3], "0")
+	if m[4] != "" {
+		version += "." + m[4]
+	}
+	return version + strings.ReplaceAll(m[5], "-", ".")
 }
 
 // linked is the package whose Version and Commit the linker sets.

@@ -66,10 +66,10 @@ func TestDeb(t *testing.T) {
 
 func TestSemantic(t *testing.T) {
 	for described, want := range map[string]string{
-		"v1.2.3": "1.2.3", "v1.2.3-rc.1": "1.2.3-rc.1", "a832271": "0.0.0-dev.a832271", "a832271-dirty": "0.0.0-dev.a832271.dirty",
-		"v1.2.3-4-ga832271": "1.2.4-dev.4.ga832271", "v1.2.3-dirty": "1.2.4-dev.0.dirty",
+		"v1.2.3": "1.2.3", "v1.2.3-rc.1": "1.2.3-rc.1", "a832271": "1.2.3-dev.a832271", "a832271-dirty": "1.2.3-dev.a832271.dirty",
+		"v1.2.3-4-ga832271": "1.2.4-dev.4.ga832271", "v1.2.3-dirty": "1.2.4-dev.0.dirty", "v1.1.0-4-ga832271": "1.2.3-dev.4.ga832271",
 	} {
-		if got := semantic(described); got != want {
+		if got := semantic(described, "1.2.3"); got != want {
 			t.Errorf("%s is version %s, want %s", described, got, want)
 		}
 	}

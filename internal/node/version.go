@@ -2,6 +2,7 @@ package node
 
 import (
 	"crypto/fips140"
+	_ "embed"
 	"regexp"
 	"runtime/debug"
 	"strings"
@@ -14,18 +15,26 @@ var (
 	Commit  = ""
 )
 
+// nextRelease is the version that this source is, or will become.
+//
+//go:embed VERSION
+var nextRelease string
+
 func init() {
 	if Version != "" {
 		return
 	}
-	Version = "dev"
-	if info, ok := debug.ReadBuildInfo(); ok && released.MatchString(info.Main.Version) {
+	Version = strings.TrimSpace(nextRelease) + "-dev"
+	if info, ok := debug.ReadBuildInfo(); ok && published(info.Main.Version) {
 		Version = strings.TrimPrefix(info.Main.Version, "v")
 	}
 }
 
-// released matches published versions. Go gives other versions to programs built in a working tree.
-var released = regexp.MustCompile(`^v\d+\.\d+\.\d+[-.0-9A-Za-z]*$`)
+// published reports whether a module's version is that of a tag. Go gives a program that is built in a
+// checkout a version with the time and hash of its commit, which begins with v0.0.0 if there are no tags.
+func published(version string) bool {
+	return regexp.MustCompile(`^v\d+\.\d+\.\d+(-[a-z]+\.?\d*)?$`).MatchString(version)
+}
 
 // Revision returns the commit that the binary was built from.
 func Revision() string {

@@ -2,5 +2,5 @@ apiVersion: v2
 name: trent
 description: A region of the Trent key management service
 type: application
-version: 0.2.0
-appVersion: "0.1.0"
+version: 0.3.0
+appVersion: "0.3.0"

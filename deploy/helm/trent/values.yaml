@@ -6,7 +6,7 @@ replicas: 3
 # The image. It may also have been loaded on the machines themselves: then its name is localhost/trent.
 image:
   repository: localhost/trent
-  tag: "0.1.0"
+  tag: "0.3.0"
   pullPolicy: IfNotPresent
 
 region: eu-central-1
