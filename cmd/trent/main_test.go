@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/trentkms/trent/cmd/trent/exit"
 )
 
@@ -49,6 +51,8 @@ func TestExitCodes(t *testing.T) {
 		{"bogus", exit.CodeUsage, "bogus"},
 		{"audit bogus", exit.CodeUsage, "bogus"},
 		{"operator bogus", exit.CodeUsage, "bogus"},
+		{"operator region token revoke ID", exit.CodeUsage, "revoke"},
+		{"operator join", exit.CodeUsage, `"via" not set`},
 		{"dev extra", exit.CodeUsage, "extra"},
 		{"dev --nope", exit.CodeUsage, "nope"},
 		{"dev --listen nowhere --data " + dir, exit.CodeUsage, "host:port"},
@@ -76,5 +80,47 @@ func TestExitCodes(t *testing.T) {
 				t.Errorf("exit code %d for %v, want %d", got, err, tt.want)
 			}
 		})
+	}
+}
+
+// TestUnknownSubcommands walks all commands: an unknown word after a group is a mistake, also in
+// help, and never a success that a script could take for the work being done.
+func TestUnknownSubcommands(t *testing.T) {
+	run := func(args ...string) (string, error) {
+		var out strings.Builder
+		cmd := root()
+		cmd.SetArgs(args)
+		cmd.SetOut(&out)
+		err := cmd.ExecuteContext(t.Context())
+		return out.String(), err
+	}
+	groups := 0
+	var walk func(*cobra.Command)
+	walk = func(cmd *cobra.Command) {
+		path := strings.Fields(cmd.CommandPath())[1:]
+		help := append([]string{"help"}, path...)
+		if out, err := run(help...); err != nil || !strings.Contains(out, cmd.UseLine()) {
+			t.Errorf("trent %v = %q, %v; want the command's help", help, out, err)
+		}
+		if cmd.Args == nil {
+			t.Errorf("%s has no Args, so it ignores words that it does not know", cmd.CommandPath())
+		}
+		if !cmd.HasSubCommands() {
+			return
+		}
+		groups++
+		for _, args := range [][]string{append(path, "bogus"), append(help, "bogus")} {
+			out, err := run(args...)
+			if exit.Code(err) != exit.CodeUsage || !strings.Contains(err.Error(), `unknown command "bogus"`) || out != "" {
+				t.Errorf("trent %v = %q, %v; want no output, an unknown command and exit code 2", args, out, err)
+			}
+		}
+		for _, sub := range cmd.Commands() {
+			walk(sub)
+		}
+	}
+	walk(root())
+	if groups < 20 {
+		t.Errorf("walked %d groups, want at least 20", groups)
 	}
 }

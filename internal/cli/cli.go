@@ -14,18 +14,47 @@ import (
 func Root(commands ...*cobra.Command) *cobra.Command {
 	cmd := Group("trent", "A self-hosted key management service that speaks the AWS KMS API", commands...)
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
-	cmd.PersistentPreRun = func(cmd *cobra.Command, _ []string) { showAll(cmd) }
+	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		showAll(cmd)
+		if err := cmd.ValidateRequiredFlags(); err != nil {
+			return exit.Usage(err)
+		}
+		return nil
+	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exit.Usage(suggestFlag(cmd, err)) })
+	cmd.InitDefaultCompletionCmd()
+	cmd.InitDefaultHelpCmd()
+	refuseUnknown(cmd)
 	return cmd
 }
 
-// Group is a command that only holds others: alone it prints its help, and any other word after it is a mistake, which cobra by
-// itself would pass over.
-func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: use, Short: short, Args: Arguments(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+// refuseUnknown makes an unknown subcommand a mistake throughout a tree of commands. Left alone,
+// cobra prints help and reports success. A group without arguments still prints its help.
+func refuseUnknown(cmd *cobra.Command) {
+	switch {
+	case !cmd.Runnable():
+		cmd.Args = Arguments(cobra.NoArgs)
+		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	case cmd.Name() == "help":
+		cmd.Args = helpTopic
 	}
+	for _, sub := range cmd.Commands() {
+		refuseUnknown(sub)
+	}
+}
+
+// helpTopic checks that the arguments of help name a command.
+func helpTopic(help *cobra.Command, args []string) error {
+	cmd, rest, err := help.Root().Find(args)
+	if err != nil || !cmd.HasSubCommands() {
+		return err
+	}
+	return cmd.ValidateArgs(rest)
+}
+
+// Group returns a command that only holds others.
+func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short}
 	cmd.AddCommand(commands...)
 	return cmd
 }

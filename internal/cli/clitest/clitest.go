@@ -64,10 +64,11 @@ func (s *Served) Trent(id, secret string, args ...string) (string, error) {
 	} {
 		s.T.Setenv(name, value)
 	}
-	cmd := cli.Root()
+	var commands []*cobra.Command
 	for _, command := range s.Commands {
-		cmd.AddCommand(command())
+		commands = append(commands, command())
 	}
+	cmd := cli.Root(commands...)
 	cmd.SetArgs(args)
 	var out bytes.Buffer
 	cmd.SetOut(&out)
