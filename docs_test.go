@@ -197,3 +197,27 @@ func TestReadPage(t *testing.T) {
 		t.Errorf("anchors %v, links %v, files %v", p.anchors, p.links, p.files)
 	}
 }
+
+// TestNoAdviceDestroysKeys reads the manual and the product's source. A data directory may hold the embedded HSM and the
+// last copy of the keys, and nodes may share an HSM, so nothing may tell an operator to destroy either unconditionally.
+func TestNoAdviceDestroysKeys(t *testing.T) {
+	t.Parallel()
+	unsafe := regexp.MustCompile(`(?i)\b(empty|wipe|delete|erase|remove|clear) (%s and|(the|its|their|this|that) (node's )?(data )?(director(y|ies)|volumes?)\b)` +
+		`|\b(use|with) (an )?empty data director|rebuild this node|\brm -rf? \S*(/var/lib/trent|data)` +
+		`|\bdestroy (the (domain )?key (there|in its HSM)|the token|the files of the old ones)[.,:"]`)
+	out, err := exec.Command("git", "ls-files", "--", "*.md", "*.go", "*.js", "*.yaml", "*.yml", ":!*_test.go", ":!integration").Output()
+	if err != nil {
+		t.Skipf("git lists the files, and this is no checkout: %v", err)
+	}
+	comment := regexp.MustCompile(`(?m)(^|\s)// .*$`)
+	for name := range strings.FieldsSeq(string(out)) {
+		text, err := os.ReadFile(name)
+		if err != nil && !os.IsNotExist(err) {
+			t.Fatal(err)
+		}
+		words := strings.Join(strings.Fields(comment.ReplaceAllString(string(text), "")), " ")
+		for _, advice := range unsafe.FindAllString(words, -1) {
+			t.Errorf("%s says %q; want it to move things aside, or to say when destroying is safe", name, advice)
+		}
+	}
+}

@@ -53,6 +53,11 @@ var (
 	ErrNotMember = fmt.Errorf("%w (this node is not a member of the group's configuration)", ErrNoQuorum)
 )
 
+// afterLoss must be safe for a sole node too: a node that cannot read its log does not know whether others exist.
+const afterLoss = "Delete nothing: it may hold the HSM and the only copy of the keys. If other nodes are left, see " +
+	"\"Replace a node\" in docs/operations.md. If none is, leave the directory in place and run " +
+	"'trent operator snapshot restore FILE --replace'"
+
 // Errors of Open.
 var (
 	// ErrNotInitialized: the directory holds no node and neither Bootstrap nor a cluster id to join was given.
@@ -60,12 +65,11 @@ var (
 	// ErrNotEmpty: Bootstrap was asked for on a directory that already holds a node.
 	ErrNotEmpty = errors.New("cluster: bootstrap needs an empty data directory, and this one already holds a node")
 	// ErrDiskLost: the directory names a node, but its log or its snapshots are gone. The node forgot its vote and what
-	// it acknowledged, so it must not come back under its old id: remove the node from the group, empty the directory
-	// and join again as a new node.
-	ErrDiskLost = errors.New("cluster: the data directory has lost its log; remove this node from the group, empty the directory and join again as a new node")
+	// it acknowledged, so it must not come back under its old id.
+	ErrDiskLost = errors.New("cluster: the data directory has lost its log. " + afterLoss)
 	// ErrDamaged: what the node keeps is not what it wrote: a flipped bit, a file that was cut off. It may have forgotten what it
 	// promised, which is mended as ErrDiskLost is.
-	ErrDamaged = errors.New("cluster: the data directory is damaged; remove this node from the group, empty the directory and join again as a new node")
+	ErrDamaged = errors.New("cluster: the data directory is damaged. " + afterLoss)
 	// ErrIdentity: the directory belongs to another node or another cluster than the one asked for.
 	ErrIdentity = errors.New("cluster: the data directory belongs to another node or cluster")
 )

@@ -17,7 +17,7 @@ import (
 var (
 	// ErrRemoved: the id was taken out of the group before. It must not come back: a node that has it now does not know
 	// what the old node promised.
-	ErrRemoved = errors.New("cluster: a node of this id was removed from the group; empty its data directory and join as a new node")
+	ErrRemoved = errors.New("cluster: a node of this id was removed from the group; move its data directory aside, keep it, and join as a new node")
 	// ErrMember: the id belongs to the group already, under another address.
 	ErrMember = errors.New("cluster: a node of this id belongs to the group already")
 	// ErrQuorum: the change would leave a group without a reachable majority.
@@ -25,7 +25,7 @@ var (
 	// ErrNoSuchMember: the id is not in the configuration.
 	ErrNoSuchMember = errors.New("cluster: no node of this id is in the group")
 	// ErrCopy: another process runs as the same node, on the data directory of which this one's is a copy.
-	ErrCopy = errors.New("cluster: this data directory is a copy of that of a node that runs; stop this one, empty its directory and join as a new node")
+	ErrCopy = errors.New("cluster: this data directory is a copy of that of a node that runs; stop this one, move its directory aside, keep it, and join as a new node")
 	// ErrBehind: the node has not caught up with the log.
 	ErrBehind = errors.New("cluster: the node has not caught up with the log yet")
 )

@@ -255,8 +255,8 @@ func applyPutJoinToken(t *tx, c *PutJoinToken) outcome {
 // Reasons for which a node is not admitted. They reach the operator who wants to join.
 const (
 	RefusedToken   = "the join token is unknown, expired or used"
-	RefusedRemoved = "the node was removed from the region: empty its data directory and join as a new node"
-	RefusedMember  = "a node of this id belongs to the region already: remove it first, empty the data directory and join as a new node"
+	RefusedRemoved = "the node was removed from the region: move its data directory aside, keep it, and join as a new node"
+	RefusedMember  = "a node of this id belongs to the region already: remove it first, move its data directory aside, keep it, and join as a new node"
 )
 
 func applyAdmitNode(t *tx, c *AdmitNode) outcome {

@@ -238,7 +238,7 @@ func removeCommand() *cobra.Command {
 			if done.Node, err = f.member(cmd.Context(), args[0]); err != nil {
 				return err
 			}
-			request, text := acts.RemoveMember.For(done.Node), "Node %s was removed. Its HSM still holds the domain key: destroy the key there.\n"
+			request, text := acts.RemoveMember.For(done.Node), "Node %s was removed. "+node.RemovedHSM+".\n"
 			if done.DryRun {
 				request, text = request+"?dry-run=1", "Node %s would be removed for good. Its HSM would still hold the domain key. Nothing was done.\n"
 			}

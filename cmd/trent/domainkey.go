@@ -24,7 +24,7 @@ import (
 // deadBackups says what destroying domain keys means. It is printed before that is done.
 const deadBackups = "Destroying the older versions of the domain key cannot be undone: no snapshot taken before the end of the rotation can be\n" +
 	"restored any more, session tokens and import tokens issued earlier are refused, and recovery keys registered earlier become\n" +
-	"useless. Take a new snapshot when the rotation is done."
+	"useless. Take a new snapshot when the rotation is done, and keep the old recovery keys until the new one has verified it."
 
 func rotateCommand() *cobra.Command {
 	var f adminFlags

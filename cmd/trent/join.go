@@ -98,7 +98,7 @@ func joinRegion(ctx context.Context, cfg *config.File, token transport.JoinToken
 		return err
 	}
 	if exists {
-		return exit.Usage(fmt.Errorf("%s holds a node already; to join another region, use an empty data directory", cfg.DataDir))
+		return exit.Usage(fmt.Errorf("%s holds a node already; to join as a new node, set data_dir to a new directory and keep this one, which may hold the HSM", cfg.DataDir))
 	}
 	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
 		return fmt.Errorf("data directory: %w", err)

@@ -94,7 +94,7 @@ func runInit(ctx context.Context, cfg *config.File, out io.Writer, form format) 
 	if c, err := net.Dial("unix", cfg.AdminSocket); exists && err == nil {
 		_ = c.Close()
 		return exit.Held(fmt.Errorf("a node runs with %s, so region %s exists already: 'trent operator status' shows the node. Further nodes join the region: "+
-			"'trent operator join-token create' on this one makes a token for 'trent operator join' on the other; another region needs an empty data directory",
+			"'trent operator join-token create' on this one makes a token for 'trent operator join' on the other; another region needs a data_dir of its own",
 			cfg.DataDir, cfg.Region))
 
 	}
@@ -113,7 +113,7 @@ func runInit(ctx context.Context, cfg *config.File, out io.Writer, form format) 
 		return err
 	}
 	if r := st.Region(); r != nil {
-		return exit.Held(fmt.Errorf("%s already holds region %s (cluster %s): start it with 'trent server', or use an empty data directory for another region",
+		return exit.Held(fmt.Errorf("%s already holds region %s (cluster %s): start it with 'trent server', or set data_dir to a new directory for another region",
 			cfg.DataDir, r.Name, r.ClusterID))
 
 	}

@@ -46,7 +46,8 @@ func recoverQuorumCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "quorum", Short: "Begin a new cluster with what this node has, when the majority is lost for good", Args: arguments(cobra.NoArgs),
 		Long: "Begin a new cluster of the region with what this node has, when the majority of the nodes is lost for good. The server must not\n" +
-			"be running, and no other node of the old cluster may ever run again: empty their data directories and join them as new nodes.\n\n" +
+			"be running, and no other node of the old cluster may ever run again. Once this node serves, move their data directories\n" +
+			"aside, keep them, and join the machines as new nodes.\n\n" +
 			"Run it with --dry-run on every node that is left and take the one with the highest term and, among those, last index. Changes\n" +
 			"that only lost nodes had are lost, acknowledged or not; a change that this node had and that was never acknowledged counts.",
 		RunE: func(cmd *cobra.Command, _ []string) error {

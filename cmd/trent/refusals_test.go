@@ -2,16 +2,22 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/kms"
+
 	"github.com/trentkms/trent/cluster"
+	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/region/membership"
 )
 
@@ -132,6 +138,55 @@ func TestInitOfARunningNode(t *testing.T) {
 	for _, want := range []string{"region " + s.File.Region + " exists already", "operator join-token create", "operator status"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in %v", want, err)
+		}
+	}
+}
+
+// TestSoleNodeFollowsTheAdvice damages the log of a default install and does what the error says. No key is lost.
+func TestSoleNodeFollowsTheAdvice(t *testing.T) {
+	s := newServed(t)
+	if err := s.Node.ServeAdmin(); err != nil {
+		t.Fatal(err)
+	}
+	key, err := s.kms().CreateKey(t.Context(), &kms.CreateKeyInput{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, conf := filepath.Join(t.TempDir(), "s"), filepath.Join(t.TempDir(), "node.hcl")
+	out, err := s.trent("", "", "operator", "snapshot", "save", file, "--socket", s.File.AdminSocket)
+	if want := "WARNING: no recovery key opens this snapshot: only the HSM of the region's one node"; err != nil || !strings.Contains(out, want) {
+		t.Errorf("snapshot save = %q, %v, want %q", out, err, want)
+	}
+	s.Stop()
+	if err := os.Truncate(filepath.Join(s.File.DataDir, "raft", "raft.db"), 5000); err != nil {
+		t.Fatal(err)
+	}
+	_, err = node.Open(s.File, slog.New(slog.DiscardHandler), false)
+	for _, want := range []string{"Delete nothing", "snapshot restore FILE --replace"} {
+		if !errors.Is(err, cluster.ErrDamaged) || !strings.Contains(err.Error(), want) {
+			t.Fatalf("Open(damaged log) = %v, want ErrDamaged with %q", err, want)
+		}
+	}
+	writeNodeConfig(t, conf, s.File)
+	if out, err := s.trent("", "", "operator", "snapshot", "restore", file, "--replace", "--config", conf, "--audit-trail", s.File.Audit.Dir); err != nil {
+		t.Fatalf("snapshot restore --replace = %v: %s", err, out)
+	}
+	st, _, err := node.LoadStopped(s.File, true)
+	if err != nil || st.Key(s.File.Account, *key.KeyMetadata.KeyId) == nil {
+		t.Errorf("the restored node lacks the key (%v)", err)
+	}
+}
+
+func TestSnapshotWarning(t *testing.T) {
+	t.Parallel()
+	hsm := backup.DomainKey{Wrapped: []backup.Wrapped{{Name: "n1"}}}
+	offline := backup.DomainKey{Wrapped: []backup.Wrapped{{Name: "n1"}, {Name: "recovery-0123"}}}
+	for _, c := range []struct {
+		versions []backup.DomainKey
+		warns    bool
+	}{{[]backup.DomainKey{{}}, true}, {[]backup.DomainKey{hsm, offline}, true}, {[]backup.DomainKey{offline, offline}, false}} {
+		if got := node.SnapshotWarning(&backup.Header{DomainKeys: c.versions}, 3); (got != "") != c.warns {
+			t.Errorf("SnapshotWarning(%v) = %q, want a warning: %t", c.versions, got, c.warns)
 		}
 	}
 }

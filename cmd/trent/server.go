@@ -42,7 +42,8 @@ func runServer(ctx context.Context, cfg *config.File) error {
 		return err
 	}
 	if !exists {
-		return exit.Usage(fmt.Errorf("%s holds no node; run 'trent operator init --config FILE' to create a region, or 'trent operator join' to join one", cfg.DataDir))
+		return exit.Usage(fmt.Errorf("%s holds no node; run 'trent operator init --config FILE' to create a region, 'trent operator join' to join one, "+
+			"or 'trent operator snapshot restore' to bring one back. If a node ran here, keep the directory: it may hold the HSM", cfg.DataDir))
 	}
 	n, err := node.Open(cfg, newLogger(cfg.Log), false)
 	if err != nil {

@@ -46,6 +46,9 @@ func snapshotSaveCommand() *cobra.Command {
 			if err != nil {
 				return errors.Join(fmt.Errorf("the file was written but cannot be verified: %w", err), os.Remove(args[0]))
 			}
+			if warning := node.SnapshotWarning(r.header, len(r.Nodes)); warning != "" {
+				_ = say(cmd.ErrOrStderr(), "WARNING: %s.\n", warning)
+			}
 			return f.print(cmd.OutOrStdout(), r, func(w io.Writer) error {
 				what := count(r.Keys, "key")
 				if !r.Decrypted {
@@ -97,6 +100,8 @@ type snapshotReport struct {
 	Keys        int              `json:"keys,omitempty"`
 	Grants      int              `json:"grants,omitempty"`
 	Nodes       []string         `json:"nodes,omitempty"`
+
+	header *backup.Header
 }
 
 // snapshotDomain is a domain key version that the snapshot needs, and for whom the snapshot contains it wrapped.
@@ -109,7 +114,7 @@ type snapshotDomain struct {
 func headerReport(h *backup.Header) *snapshotReport {
 	r := &snapshotReport{
 		Region: h.Region, ClusterID: h.ClusterID, Index: h.Index, RegionTime: time.UnixMilli(h.RegionTime).UTC(), CreatedAt: time.UnixMilli(h.CreatedAt).UTC(),
-		Program: h.Program, SealedUnder: h.SealedUnder,
+		Program: h.Program, SealedUnder: h.SealedUnder, header: h,
 	}
 	for _, d := range h.DomainKeys {
 		row := snapshotDomain{Version: d.Version, ID: d.ID, WrappedFor: []string{}}

@@ -72,7 +72,7 @@ func (l *lease) domain(id hsm.DomainID) (domainKeys, error) {
 		return d, fmt.Errorf("%w: %q", hsm.ErrNoDomain, string(id))
 	}
 	if len(pairs) > 1 {
-		return d, fmt.Errorf("pkcs11: the token holds %d domain keys labelled %q: remove what does not belong there", len(pairs), wrapLabel(id))
+		return d, fmt.Errorf("pkcs11: the token holds %d domain keys labelled %q: one may be the only copy of the region's, so delete none and give the others another label", len(pairs), wrapLabel(id))
 	}
 	d = slices.Collect(maps.Values(pairs))[0]
 	if err := errors.Join(l.checkSensitive(d.wrap, wrapLabel(id)), l.checkSensitive(d.auth, authLabel(id))); err != nil {

@@ -38,7 +38,7 @@ func (s *state) add(id hsm.DomainID, d *domain) error {
 	if s.domains[id] != nil {
 		err = fmt.Errorf("%w: %q", hsm.ErrDomainExists, string(id))
 	} else if len(s.domains) >= maxDomains {
-		err = fmt.Errorf("%w: the token holds %d domain keys; destroy old versions", hsm.ErrUnavailable, maxDomains)
+		err = fmt.Errorf("%w: the token holds %d domain keys; destroying old versions makes room, but no older snapshot opens afterwards", hsm.ErrUnavailable, maxDomains)
 	}
 	if err != nil {
 		d.wipe()

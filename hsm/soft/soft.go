@@ -33,7 +33,8 @@ var (
 	// ErrPIN reports a PIN that does not open the token file. Trying the same PIN again does not help.
 	ErrPIN = errors.New("embedded HSM: wrong PIN for the token file")
 	// ErrCorrupt reports a token file that is damaged, truncated or not a token file.
-	ErrCorrupt = errors.New("embedded HSM: token file is damaged; restore it from a copy, or rebuild this node")
+	ErrCorrupt = errors.New("embedded HSM: token file is damaged; move it aside and keep it. Then put a copy in its place, " +
+		"replace this node if others serve, or restore a snapshot with the recovery key")
 	// ErrLocked reports a token file that another process has open.
 	ErrLocked = errors.New("embedded HSM: token file is in use by another process")
 	// ErrNoToken reports that there is no token file.

@@ -98,7 +98,7 @@ func (n *Node) saveSnapshotHere(ctx context.Context) (path string, taken time.Ti
 	if err != nil {
 		return "", taken, err
 	}
-	_, err = n.service.Backup(ctx, to, Version)
+	h, err := n.service.Backup(ctx, to, Version)
 	if err = errors.Join(err, to.Sync(), to.Close()); err != nil {
 		return "", taken, err
 	}
@@ -110,6 +110,10 @@ func (n *Node) saveSnapshotHere(ctx context.Context) (path string, taken time.Ti
 		return region.OpenBackupKey(ctx, n.module, in.Domain, in.Binding, in.Sealed)
 	}); err != nil {
 		return "", taken, fmt.Errorf("the snapshot was written but cannot be verified: %w", err)
+	}
+	_, members := n.cluster.State().Config()
+	if warning := SnapshotWarning(h, len(members.Servers)); warning != "" {
+		n.log.Warn(warning, "file", path)
 	}
 	return path, taken, durable.Rename(part, path)
 }

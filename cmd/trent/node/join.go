@@ -78,11 +78,11 @@ func joinKey(dataDir string) (*ecdsa.PrivateKey, error) {
 	defer clear(der)
 	k, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; remove it and join with a new token", path, err)
+		return nil, fmt.Errorf("%s: %w; move this file aside and join with a new token", path, err)
 	}
 	key, ok := k.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("%s contains another kind of key; remove it and join with a new token", path)
+		return nil, fmt.Errorf("%s contains another kind of key; move this file aside and join with a new token", path)
 	}
 	return key, nil
 }

@@ -79,14 +79,18 @@ func (n *Node) untimely(peer string) error {
 	return n.members.Member(peer)
 }
 
+// RemovedHSM says what to do with the HSM of a removed node. Nodes can share one.
+const RemovedHSM = "Its HSM still holds the domain key: destroy the key there only if no other node uses that HSM, " +
+	"and after a remaining node has saved a new snapshot"
+
 // dismiss records that this node does not belong to the region, as another node of the region says: it was removed, or runs elsewhere.
 func (n *Node) dismiss(reason error) {
 	if errors.Is(reason, cluster.ErrCopy) {
 		n.leave(exit.Held(fmt.Errorf("%w. The data directory is %s; a node moves to another machine with its directory, and the old one must not run on", reason, n.cfg.DataDir)))
 		return
 	}
-	n.leave(exit.Held(fmt.Errorf("this node was removed from the region for good: destroy the domain key in its HSM, or the token, "+
-		"unless it stays in use; to come back, empty %s and join as a new node with 'trent operator join' (%w)", n.cfg.DataDir, reason)))
+	n.leave(exit.Held(fmt.Errorf("this node was removed from the region for good: to come back, move %s aside, keep it, "+
+		"and join as a new node with 'trent operator join'. %s (%w)", n.cfg.DataDir, RemovedHSM, reason)))
 }
 
 func (n *Node) leave(err error) {

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/fsm"
@@ -38,6 +40,21 @@ func SealedKeyOf(f *backup.File) (*SealedKey, error) {
 		}
 	}
 	return nil, fmt.Errorf("%w: it does not name the domain key version that it is sealed under", backup.ErrFile)
+}
+
+// SnapshotWarning says what a snapshot depends on if no recovery key opens it, and is empty otherwise. nodes is the
+// number of the region's nodes, 0 if unknown.
+func SnapshotWarning(h *backup.Header, nodes int) string {
+	offline := func(w backup.Wrapped) bool { return strings.HasPrefix(w.Name, "recovery-") }
+	if !slices.ContainsFunc(h.DomainKeys, func(d backup.DomainKey) bool { return !slices.ContainsFunc(d.Wrapped, offline) }) {
+		return ""
+	}
+	only := "the HSMs of the region's nodes can. If they are lost"
+	if nodes == 1 {
+		only = "the HSM of the region's one node can. The embedded HSM is in the data directory, and a SoftHSM2 token on the node's disk too. If it is lost"
+	}
+	return "no recovery key opens this snapshot: only " + only + ", so is every key, wherever the snapshot is kept. " +
+		"Register a recovery key ('trent operator recovery-key --help'), then save a new snapshot"
 }
 
 // ReadSnapshot reads a whole file and checks that its header matches the state.
