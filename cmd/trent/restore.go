@@ -45,6 +45,8 @@ type restoreReport struct {
 	// Reapply was taken away since and is back: do it again. Lost is what else happened since.
 	Reapply []trailChange `json:"reapply"`
 	Lost    []trailChange `json:"lost"`
+	// Complete says that the audit logs have no gaps. Otherwise the three lists are only what is known.
+	Complete bool `json:"complete"`
 	// Federations are regions that this one was federated with since: they know it, and it does not know them.
 	Federations []string `json:"federations,omitempty"`
 	// Keyless says that the snapshot is from before the region had its signing key, by which others would know it.
@@ -194,6 +196,7 @@ func (r *restoring) judge(ctx context.Context, cfg *config.File, h *backup.Heade
 		}
 	}
 	report.Reapply, report.Lost, report.Gaps = t.Revoked, t.Lost, t.Gaps
+	report.Complete = len(t.Gaps) == 0
 	report.Federations = t.lostFederations(st)
 	report.Keyless = st.RegionKeys() == nil
 	rein := &fsm.Reincarnation{}
@@ -235,9 +238,22 @@ func (r *restoring) print(out io.Writer, report *restoreReport) error {
 	say(&b, "snapshot of region %s, %s, index %d: %s, %s, %s\n", report.Snapshot.Region,
 		report.Snapshot.RegionTime.Format(time.RFC3339), report.Snapshot.Index,
 		count(report.Snapshot.Accounts, "account"), count(report.Snapshot.Keys, "key"), count(report.Snapshot.Grants, "grant"))
-	say(&b, "%s since then lost\n", count(len(report.Lost), "other change"))
-	say(&b, "%s since then kept: what was deleted stays deleted\n", count(len(report.NotRevived), "deletion"))
-	say(&b, "%s since then undone, such as revocations: repeat what is listed under \"To do again\"\n", count(len(report.Reapply), "change"))
+	known := func(n int, what string) string {
+		switch {
+		case len(report.Gaps) == 0:
+			return count(n, what)
+		case n == 0:
+			return "an unknown number of " + what + "s"
+		}
+		return "an unknown number of " + what + fmt.Sprintf("s (at least %d)", n)
+	}
+	say(&b, "%s since then lost\n", known(len(report.Lost), "other change"))
+	if len(report.Gaps) == 0 {
+		say(&b, "%s since then kept: what was deleted stays deleted\n", count(len(report.NotRevived), "deletion"))
+	} else {
+		say(&b, "%s since then: those that no audit log shows are undone\n", known(len(report.NotRevived), "deletion"))
+	}
+	say(&b, "%s since then undone, such as revocations: repeat what is listed under \"To do again\"\n", known(len(report.Reapply), "change"))
 	for _, g := range report.Gaps {
 		say(&b, "WARNING: %s\n", g)
 	}

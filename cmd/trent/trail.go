@@ -62,6 +62,7 @@ type trailRecord struct {
 type detailFields struct {
 	KeyMaterialID string `json:"keyMaterialId"`
 	Allow         string `json:"allow"`
+	Trusted       string `json:"trusted"`
 	Region        string `json:"region"`
 }
 
@@ -168,8 +169,12 @@ func (t *trail) add(r *trailRecord) {
 		}
 	case r.byOperator():
 		t.federation(r.EventName, details.Region)
-		if operatorRevokes(r.EventName, &details) {
-			t.Revoked = append(t.Revoked, trailChange{Time: r.EventTime, Index: r.index, Event: r.EventName, Principal: operatorAgent, Request: r.Details})
+		c := trailChange{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: operatorAgent, Request: r.Details}
+		switch operatorEffect(r.EventName, &details) {
+		case repeat:
+			t.Revoked = append(t.Revoked, c)
+		case lost:
+			t.Lost = append(t.Lost, c)
 		}
 		return
 	}
@@ -228,15 +233,49 @@ func revokes(event string) bool {
 	return false
 }
 
-// operatorRevokes reports whether an operator's action takes something away from somebody, including a region.
-func operatorRevokes(event string, details *detailFields) bool {
-	switch event {
-	case "DeleteRootAccessKey", "DeleteService", "UnfederateRegion", "ForgetRegion", "RemoveRecoveryKey", "RemoveOperator":
-		return true
-	case "ShareIdentities":
-		return details.Allow == "false"
+// effect is what it means that a restore undoes an operator's event.
+type effect uint8
+
+const (
+	// repeat is listed to be done again: the event may have taken something away. It is also the effect of an event
+	// that this version does not know.
+	repeat effect = iota
+	// lost is listed as lost: the event only gave something.
+	lost
+	// harmless is not listed: the event changed nothing, or is a step of another event that is listed.
+	harmless
+)
+
+// operatorEvents has every event that the product records for an operator. TestEveryOperatorEventIsDecided finds them.
+var operatorEvents = map[effect][]string{
+	repeat: {
+		"AdoptHomeRegion", "BlockServedStore", "DeleteGuardrail", "DeleteRootAccessKey", "DeleteServedCredential",
+		"DeleteServedKey", "DeleteServedStore", "DeleteService", "DropDomainKeys", "ForgetRegion", "PutGuardrail",
+		"PutServedKey", "PutServedPolicy", "RegisterRecoveryKey", "ReleaseHomeRegion", "RemoveOperator",
+		"RemoveRecoveryKey", "RequireConfirmations", "RotateDomainKey", "SetQuota", "ShareIdentities", "TrustRegion",
+		"UnfederateRegion", "WithdrawAct", "WithdrawFederationToken",
+	},
+	lost: {
+		"AddOperator", "BeginIncarnation", "ConfirmRegion", "CreateAccount", "CreateFederationToken",
+		"CreateRootAccessKey", "CreateServedCredential", "CreateServedStore", "CreateService", "FederateRegion",
+		"HandOutKeyMaterial", "HandOutSessionKeys", "RecoverQuorum", "RecoverRootCredentials", "RequestConfirmation",
+		"RestoreSnapshot", "SeedAlias", "SeedKey", "SetBackTime", "UnblockServedStore",
+	},
+	harmless: {
+		"ActivateDomainKey", "CompleteAct", "ConfirmAct", "CreateClientCredentials", "FinishDomainKeyRotation",
+		"SaveSnapshot",
+	},
+}
+
+func operatorEffect(event string, details *detailFields) effect {
+	switch {
+	case slices.Contains(operatorEvents[harmless], event):
+		return harmless
+	case slices.Contains(operatorEvents[lost], event),
+		event == "ShareIdentities" && details.Allow == "true", event == "TrustRegion" && details.Trusted == "true":
+		return lost
 	}
-	return false
+	return repeat
 }
 
 // keyOfARN parses account and key id from a key ARN.

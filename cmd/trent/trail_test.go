@@ -1,7 +1,16 @@
 package main
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io/fs"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +21,7 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/iam"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/region"
 )
 
 // trailLog writes an audit log whose records have the given Raft indexes.
@@ -84,13 +94,13 @@ func TestTrail(t *testing.T) {
 		}
 		return s
 	}
-	if s := names(got.Revoked); s != "RevokeGrant DeleteAccessKey PutKeyPolicy DetachUserPolicy ShareIdentities DeleteRootAccessKey DeleteService DetachRolePolicy RemoveOperator " {
+	if s := names(got.Revoked); s != "RevokeGrant DeleteAccessKey PutKeyPolicy RotateDomainKey DetachUserPolicy ShareIdentities DeleteRootAccessKey DeleteService DetachRolePolicy RemoveOperator " {
 		t.Errorf("revoked: %s", s)
 	}
-	if s := names(got.Lost); s != "ImportKeyMaterial CreateKey CreatePolicy " {
+	if s := names(got.Lost); s != "ImportKeyMaterial CreateKey CreatePolicy ShareIdentities " {
 		t.Errorf("lost: %s", s)
 	}
-	if s := string(got.Revoked[4].Request); s != `{"region":"eu-west-1","allow":"false"}` {
+	if s := string(got.Revoked[5].Request); s != `{"region":"eu-west-1","allow":"false"}` {
 		t.Errorf("what an operator did: %s", s)
 	}
 	if string(got.Revoked[0].Request) != `{"grantId":"g"}` || got.Revoked[0].Time != time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) {
@@ -106,6 +116,164 @@ func TestTrail(t *testing.T) {
 	}
 	if _, err := readTrail(t.Context(), []string{filepath.Join(t.TempDir(), "none")}, 3); err == nil {
 		t.Error("a trail that is not there")
+	}
+}
+
+// TestEveryOperatorEventIsDecided finds the operators' events in the product's source. Each must be in operatorEvents
+// once, and the record that the product writes for it must reach the list that the table names.
+func TestEveryOperatorEventIsDecided(t *testing.T) {
+	t.Parallel()
+	listed := func(name string) effect {
+		var r trailRecord
+		if err := json.Unmarshal(api.OperatorRecord("r", region.OperatorEvent{Name: name}), &r); err != nil {
+			t.Fatal(err)
+		}
+		var got trail
+		got.add(&r)
+		return map[[2]int]effect{{0, 0}: harmless, {1, 0}: repeat, {0, 1}: lost}[[2]int{len(got.Revoked), len(got.Lost)}]
+	}
+	found := operatorEventsInSource(t)
+	for want, names := range operatorEvents {
+		for _, name := range names {
+			if got := listed(name); got != want || found[name] == "" {
+				t.Errorf("%s has effect %d and is recorded at %q, want effect %d and one place in the table", name, got, found[name], want)
+			}
+			delete(found, name)
+		}
+	}
+	for name, where := range found {
+		t.Errorf("%s: decide in operatorEvents what it means that a restore undoes %s", where, name)
+	}
+	if got := listed("OfALaterVersion"); got != repeat {
+		t.Errorf("an unknown event has effect %d, want it listed to be done again", got)
+	}
+}
+
+// operatorEventsInSource returns where each name is given to an OperatorEvent. It follows a name back through local
+// variables and parameters to string literals, and fails if it finds none.
+func operatorEventsInSource(t *testing.T) map[string]string {
+	top, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	set := token.NewFileSet()
+	var funcs []*ast.FuncDecl
+	if err := filepath.WalkDir(string(bytes.TrimSpace(top)), func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/testdata/") {
+			return err
+		}
+		file, err := parser.ParseFile(set, path, nil, parser.SkipObjectResolution)
+		for _, d := range file.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok {
+				funcs = append(funcs, f)
+			}
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	last := func(e ast.Expr) string { s := types.ExprString(e); return s[strings.LastIndex(s, ".")+1:] }
+	dir := func(n ast.Node) string { return filepath.Dir(set.Position(n.Pos()).Filename) }
+	found := map[string]string{}
+	var follow func(e ast.Expr, in *ast.FuncDecl) int
+	// arguments follows what the callers of a function pass for one of its parameters.
+	arguments := func(function string, of *ast.FuncType, param string, callers []*ast.FuncDecl) (names int) {
+		var params []string
+		for _, field := range of.Params.List {
+			for _, name := range field.Names {
+				params = append(params, name.Name)
+			}
+		}
+		at := slices.Index(params, param)
+		for _, caller := range callers {
+			if at < 0 || !token.IsExported(function) && dir(caller) != dir(of) {
+				continue
+			}
+			for n := range ast.Preorder(caller) {
+				if call, ok := n.(*ast.CallExpr); ok && last(call.Fun) == function && at < len(call.Args) {
+					names += follow(call.Args[at], caller)
+				}
+			}
+		}
+		return names
+	}
+	follow = func(e ast.Expr, in *ast.FuncDecl) (names int) {
+		id, variable := e.(*ast.Ident)
+		if !variable {
+			for n := range ast.Preorder(e) {
+				if text, ok := n.(*ast.BasicLit); ok && text.Kind == token.STRING {
+					found[strings.Trim(text.Value, `"`)] = set.Position(text.Pos()).String()
+					names++
+				}
+			}
+		} else {
+			names = arguments(in.Name.Name, in.Type, id.Name, funcs)
+			for n := range ast.Preorder(in) {
+				if a, ok := n.(*ast.AssignStmt); ok && len(a.Lhs) == 1 {
+					if closure, ok := a.Rhs[0].(*ast.FuncLit); ok {
+						names += arguments(last(a.Lhs[0]), closure.Type, id.Name, []*ast.FuncDecl{in})
+					} else if types.ExprString(a.Lhs[0]) == id.Name {
+						names += follow(a.Rhs[0], in)
+					}
+				}
+			}
+		}
+		if names == 0 {
+			t.Errorf("%s: name the event by a string literal, so that this test finds it", set.Position(e.Pos()))
+		}
+		return names
+	}
+	for _, f := range funcs {
+		for n := range ast.Preorder(f) {
+			switch n := n.(type) {
+			case *ast.CompositeLit:
+				if n.Type == nil || last(n.Type) != "OperatorEvent" || types.ExprString(n.Type) == "fsm.OperatorEvent" {
+					continue
+				}
+				for _, field := range n.Elts {
+					if kv, ok := field.(*ast.KeyValueExpr); ok && last(kv.Key) == "Name" {
+						follow(kv.Value, f)
+					}
+				}
+			case *ast.AssignStmt:
+				if types.ExprString(n.Lhs[0]) == "ev.Name" {
+					follow(n.Rhs[0], f)
+				}
+			}
+		}
+	}
+	return found
+}
+
+// TestRestoreListsOperatorsRevocations: a guard rail that was set after the snapshot is listed. Without an audit log the
+// report claims no numbers.
+func TestRestoreListsOperatorsRevocations(t *testing.T) {
+	s := newServed(t)
+	ann, secret := s.operator("ann")
+	dir := t.TempDir()
+	file, conf, rail := filepath.Join(dir, "s"), filepath.Join(dir, "node.hcl"), filepath.Join(dir, "rail.json")
+	if err := os.WriteFile(rail, []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"kms:DisableKey","Resource":"*"}]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run := func(args ...string) string {
+		t.Helper()
+		out, err := s.trent(ann, secret, append([]string{"operator"}, args...)...)
+		if err != nil {
+			t.Fatalf("%v = %v: %s", args, err, out)
+		}
+		return out
+	}
+	run("snapshot", "save", file)
+	run("guardrail", "put", s.File.Account, "keys-stay", rail)
+	s.Stop()
+	writeNodeConfig(t, conf, s.File)
+	restore := []string{"snapshot", "restore", file, "--replace", "--dry-run", "--config", conf}
+	if out := run(append(restore, "--audit-trail", s.File.Audit.Dir)...); !strings.Contains(out, "PutGuardrail") ||
+		!strings.Contains(out, "1 change since then undone") || strings.Contains(out, "unknown") {
+		t.Errorf("restore with the audit log says\n%s\nwant PutGuardrail as the one change to do again", out)
+	}
+	if out := run(restore...); strings.Count(out, "an unknown number of") != 3 || strings.Contains(out, "\n0 ") {
+		t.Errorf("restore without an audit log says\n%s\nwant three unknown numbers", out)
 	}
 }
 
