@@ -146,6 +146,7 @@ func (n *Node) transport() (raft.Transport, error) {
 // newRaft starts the library in a goroutine of its own: it writes its term, and a write that fails ends its goroutine.
 func (n *Node) newRaft(logs raft.LogStore, trans raft.Transport) error {
 	err := errors.New("cluster: the library ended without an error")
+	elections, trans := newElectable(trans)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -158,5 +159,6 @@ func (n *Node) newRaft(logs raft.LogStore, trans raft.Transport) error {
 	if err != nil {
 		return fmt.Errorf("cluster: start Raft: %w", err)
 	}
+	elections.start(n.raft)
 	return nil
 }

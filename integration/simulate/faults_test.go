@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/hsm/hsmtest"
@@ -260,8 +262,12 @@ func (l *life) restore() {
 	b := &node.Birth{Config: first.cfg, Log: slog.New(slog.DiscardHandler), State: st, Event: region.OperatorEvent{Name: "RestoreSnapshot"}, Outside: first.outside(nil)}
 	fail(b.Run(ctx))
 	first.begin(ctx)
-	for _, m := range l.region.machines[1:] {
-		l.region.join(ctx, m)
+	for i, m := range l.region.machines[1:] {
+		if i == 1 && l.restores%2 == 1 && !l.without[interruptedGrowth] {
+			l.joinAndLoseLeader(ctx, m)
+		} else {
+			l.region.join(ctx, m)
+		}
 	}
 	l.region.awaitVotes()
 	l.rested = time.Now()
@@ -270,4 +276,47 @@ func (l *life) restore() {
 			u.until = time.Time{} // the restored region may not know the user's session
 		}
 	}
+}
+
+// interruptedGrowth is the name of the fault that joinAndLoseLeader makes.
+const interruptedGrowth = "interrupted-growth"
+
+// joinAndLoseLeader lets the third node join, and kills the leader when that node has heard of its
+// vote and the second node has not. The two must go on without the leader.
+func (l *life) joinAndLoseLeader(ctx context.Context, third *machine) {
+	r := l.region
+	leader, second := r.machines[0], r.machines[1]
+	r.until("the second node has its vote", func() bool { return second.up().Cluster().Status().Voters == 2 })
+	onPromotion := func(m *machine, f func()) {
+		once := sync.OnceFunc(f)
+		tell := func(c raft.Configuration) {
+			if len(c.Servers) == 3 && !slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.Suffrage != raft.Voter }) {
+				once()
+			}
+		}
+		m.onChange.Store(&tell)
+	}
+	heard := make(chan struct{})
+	onPromotion(leader, func() { l.network.link(leader.host.ip, second.host.ip, false) })
+	onPromotion(third, func() { close(heard) })
+	var fault sync.WaitGroup
+	fault.Go(func() {
+		select {
+		case <-heard:
+		case <-ctx.Done():
+		}
+		leader.kill()
+		l.network.link(leader.host.ip, second.host.ip, true)
+	})
+	r.join(ctx, third)
+	fault.Wait()
+	l.faults.add(interruptedGrowth)
+	l.note("%s: %s", leader.name, interruptedGrowth)
+	l.soon("two of three nodes elect a leader", func() error {
+		if _, ok := second.up().Cluster().Leader(); !ok || second.up().Cluster().Status().Voters < 3 {
+			return fmt.Errorf("%s follows no leader of three voters", second.name)
+		}
+		return nil
+	})
+	leader.begin(ctx)
 }

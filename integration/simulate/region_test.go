@@ -49,6 +49,8 @@ type machine struct {
 	broken  atomic.Bool  // its disk fails
 	slowHSM atomic.Int64 // added to calls of its HSM, in nanoseconds
 
+	onChange atomic.Pointer[func(raft.Configuration)] // is told of each configuration before its log gets it
+
 	door    atomic.Pointer[process] // the node that clients can reach, nil if none serves
 	trouble atomic.Pointer[error]   // why the latest process was not ready at its first attempt
 
@@ -401,6 +403,11 @@ func (d *disk) pass() error {
 func (d *disk) StoreLogs(logs []*raft.Log) error {
 	if err := d.pass(); err != nil {
 		return err
+	}
+	for _, l := range logs {
+		if tell := d.m.onChange.Load(); tell != nil && l.Type == raft.LogConfiguration {
+			(*tell)(raft.DecodeConfiguration(l.Data))
+		}
 	}
 	return d.Storage.StoreLogs(logs)
 }

@@ -8,6 +8,7 @@ import (
 )
 
 // TestRestAfterRestore switches a restored region off until its nodes' certificates have expired. Whichever node comes back first, the region serves again.
+// The first and the third restore lose their leader while the region grows.
 func TestRestAfterRestore(t *testing.T) {
 	dir, err := os.MkdirTemp("/dev/shm", "trent-simulate-")
 	if err != nil {

@@ -303,7 +303,7 @@ func shorten(t *testing.T, p plan) {
 	for p.rounds > 1 && wrong(plan{seed: p.seed, rounds: p.rounds - 1, without: p.without}, 1) > 0 {
 		p.rounds--
 	}
-	names := []string{"second-region"}
+	names := []string{"second-region", interruptedGrowth}
 	for _, h := range slices.Concat(happenings...) {
 		names = append(names, h.name)
 	}
