@@ -119,7 +119,8 @@ chaos: tools ## break a cluster in every possible way and check what its clients
 chaos-planted: tools ## show that the harness finds every planted fault
 	$(CHAOS) planted -seed $(or $(SEED),1)
 
-planted: ## show that the simulator finds the planted faults that it can reach
+planted: ## show that the tests of package cluster and the simulator find their planted faults
+	$(GO) test -count=1 -timeout 30m -v ./integration/planted/overlay -rebuild
 	$(GO) run ./integration/planted/plant bin/planted
 	$(GO) test -overlay bin/planted/overlay.json -count=1 -timeout 30m -run '^TestPlanted$$' -v ./integration/simulate
 

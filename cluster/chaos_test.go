@@ -37,9 +37,9 @@ func TestReadsAreLinearizable(t *testing.T) {
 				travel := seed%3 == 0
 				inBubble(t, func(t *testing.T) {
 					c := newSim(t, seed, tt.nodes, func(cfg *Config) {
-						cfg.mutation.maxAppend = 16
+						cfg.maxAppend = 16
 						if travel {
-							cfg.mutation.trailing = 30
+							cfg.trailingLogs = 30
 						}
 					})
 					c.boot(tt.first)

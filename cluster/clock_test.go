@@ -121,7 +121,6 @@ func TestFirstNodeReturnsWithWrongClock(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var ahead atomic.Int64
 		c := newSim(t, 5, 3, func(cfg *Config) {
-			cfg.mutation.anyLevel = true // nobody announces anything here
 			if cfg.Peers.(simPeers).id == "n0" {
 				cfg.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 			}
@@ -129,6 +128,7 @@ func TestFirstNodeReturnsWithWrongClock(t *testing.T) {
 		c.boot(1)
 		first := c.awaitLeader("").up()
 		mustPropose(t, first, fsm.Command{Attempt: 1, Body: initBody()})
+		announce(t, first, "n0")
 		if err := first.raft.Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,29 +103,12 @@ type Config struct {
 	// WrapStorage, if set, is put around the log store, below everything that reacts to its errors.
 	WrapStorage func(Storage) Storage
 
-	mutation mutation
-}
-
-// mutation is what only this package's tests change: planted faults, to show that the tests would find them, and limits
-// that make rare events frequent. The zero value changes nothing.
-type mutation struct {
-	noClamp     bool                                                         // send LeaderCommitIndex as the library sets it
-	noCfgCheck  bool                                                         // serve although the configuration has changed
-	joinRunning bool                                                         // let a reader join the round in flight
-	nonvoters   bool                                                         // count non-voters as voters
-	electorate  func(raft.Configuration) raft.Configuration                  // ask the voters of another configuration
-	fastPath    bool                                                         // let the library have its heartbeat fast path
-	anySnapshot bool                                                         // close snapshots in any order
-	anyLevel    bool                                                         // propose what others may not know
-	noTermStart bool                                                         // open no term
-	noVigil     bool                                                         // leave it to the library when to stand for election
-	lateRecall  bool                                                         // the other voters are asked a minute after the start
-	noPlace     bool                                                         // stand in the order of the ids
-	read        func(context.Context, *Node) (*fsm.State, error)             // read in another way
-	storage     func(*Config) (Storage, raft.SnapshotStore, Identity, error) // keep nothing on the disk
-	trailing    uint64                                                       // TrailingLogs
-	lockTimeout time.Duration                                                // wait for the log's lock
-	maxAppend   int                                                          // MaxAppendEntries
+	// The rest is set by this package's tests alone: storage in memory, and limits that make rare
+	// events frequent.
+	storage      func(*Config) (Storage, raft.SnapshotStore, Identity, error) // nil: the files in Dir
+	trailingLogs uint64                                                       // 0: the library's
+	maxAppend    int                                                          // 0: the library's
+	lockWait     time.Duration                                                // 0: lockTimeout
 }
 
 func orDefault[T ~int | ~int64 | ~uint64](v *T, d T) {
@@ -136,7 +120,7 @@ func orDefault[T ~int | ~int64 | ~uint64](v *T, d T) {
 // withDefaults checks the configuration and fills it in.
 func (c Config) withDefaults() (*Config, error) {
 	switch {
-	case c.Dir == "" && c.mutation.storage == nil:
+	case c.Dir == "" && c.storage == nil:
 		return nil, errors.New("cluster: Config.Dir is empty; name the node's data directory")
 	case c.FSM == nil:
 		return nil, errors.New("cluster: Config.FSM is nil")
@@ -173,12 +157,7 @@ func (c Config) withDefaults() (*Config, error) {
 	return &c, nil
 }
 
-func (c *Config) lockTimeout() time.Duration {
-	if c.mutation.lockTimeout > 0 {
-		return c.mutation.lockTimeout
-	}
-	return lockTimeout
-}
+func (c *Config) lockTimeout() time.Duration { return cmp.Or(c.lockWait, lockTimeout) }
 
 // raft is the library's configuration of a node.
 func (c *Config) raft(id Identity) *raft.Config {
@@ -192,11 +171,11 @@ func (c *Config) raft(id Identity) *raft.Config {
 	r.SnapshotThreshold, r.SnapshotInterval = c.SnapshotThreshold, c.SnapshotInterval
 	// TrailingLogs keeps the library's default: with few, a node that returns with a divergent tail can be sent a
 	// snapshot again and again without end (hashicorp/raft#697).
-	if c.mutation.trailing > 0 {
-		r.TrailingLogs = c.mutation.trailing
+	if c.trailingLogs > 0 {
+		r.TrailingLogs = c.trailingLogs
 	}
-	if c.mutation.maxAppend > 0 {
-		r.MaxAppendEntries = c.mutation.maxAppend
+	if c.maxAppend > 0 {
+		r.MaxAppendEntries = c.maxAppend
 	}
 	// A proposal that waits is picked up by the leader's group commit without a buffered channel, since receiving from an
 	// unbuffered one takes from every waiting sender. A buffer would take proposals in that nobody may ever look at:

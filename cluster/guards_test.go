@@ -25,7 +25,7 @@ type follower struct {
 	to   raft.ServerAddress
 }
 
-func newFollower(t *testing.T, clamp bool, options ...func(*Config)) *follower {
+func newFollower(t *testing.T, options ...func(*Config)) *follower {
 	t.Helper()
 	_, ours := raft.NewInmemTransport("f")
 	_, theirs := raft.NewInmemTransport("x")
@@ -36,7 +36,7 @@ func newFollower(t *testing.T, clamp bool, options ...func(*Config)) *follower {
 		c.HeartbeatTimeout, c.ElectionTimeout = time.Minute, time.Minute
 		c.Transport = func(Identity) (raft.Transport, error) { return ours, nil }
 	}}, options...)
-	return &follower{openNode(t, t.TempDir(), options...), t, newWire(theirs, newLifeline(nil), func() bool { return false }, clamp, &witnesses{marks: map[raft.ServerID]Mark{}}, new(past)), "f"}
+	return &follower{openNode(t, t.TempDir(), options...), t, newWire(theirs, newLifeline(nil), func() bool { return false }, &witnesses{marks: map[raft.ServerID]Mark{}}, new(past)), "f"}
 }
 
 var leaderHeader = raft.RPCHeader{ProtocolVersion: 3, ID: []byte("x"), Addr: []byte("x")}
@@ -116,22 +116,19 @@ func (f *follower) install(index uint64) error {
 // index is: it may hold a dead tail of its own.
 func TestCommitIsClamped(t *testing.T) {
 	for _, tt := range []struct {
-		name  string
-		clamp bool
-		send  func(f *follower, term, prev, prevTerm, commit uint64, logs ...*raft.Log)
-		want  uint64
+		name string
+		send func(f *follower, term, prev, prevTerm, commit uint64, logs ...*raft.Log)
 	}{
-		{"call", true, (*follower).append, 8},
-		{"pipeline", true, (*follower).pipeline, 8},
-		{"planted: no clamp", false, (*follower).append, 10},
+		{"call", (*follower).append},
+		{"pipeline", (*follower).pipeline},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			f := newFollower(t, tt.clamp)
+			f := newFollower(t)
 			tt.send(f, 2, 0, 0, 5, entries(t, 1, 10, 2)...)
 			tt.send(f, 3, 8, 2, 10) // the leader of term 3 knows 8 of them; its own 9 and 10 come later
-			f.Wait(seconds(t, 10), tt.want)
-			if got := f.raft.CommitIndex(); got != tt.want {
-				t.Fatalf("committed up to %d, want %d", got, tt.want)
+			f.Wait(seconds(t, 10), 8)
+			if got := f.raft.CommitIndex(); got != 8 {
+				t.Fatalf("committed up to %d, want 8", got)
 			}
 		})
 	}
@@ -169,7 +166,7 @@ func (p *stuckPipeline) Close() error {
 
 func TestStuckPipelineIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := clampedPipeline{&stuckPipeline{closed: make(chan struct{})}, &wire{life: newLifeline(nil), stuck: func() bool { return false }, clamp: clampCommit}}
+		p := clampedPipeline{&stuckPipeline{closed: make(chan struct{})}, &wire{life: newLifeline(nil), stuck: func() bool { return false }}}
 		start := time.Now()
 		if _, err := p.AppendEntries(&raft.AppendEntriesRequest{}, nil); err == nil || time.Since(start) != pipelineStall {
 			t.Fatalf("%v after %v", err, time.Since(start))
@@ -186,26 +183,23 @@ type handlerTransport struct {
 func (h *handlerTransport) SetHeartbeatHandler(f func(raft.RPC)) { h.handler = f }
 
 func TestNoHeartbeatFastPath(t *testing.T) {
-	for _, planted := range []bool{false, true} {
-		_, inner := raft.NewInmemTransport("a")
-		h := &handlerTransport{InmemTransport: inner}
-		n := bootstrap(t, t.TempDir(), func(c *Config) {
-			c.Transport = func(Identity) (raft.Transport, error) { return h, nil }
-			c.mutation.fastPath = planted
-		})
-		mustView(t, n)
-		if got := h.handler != nil; got != planted {
-			t.Fatalf("planted %v: the library got its heartbeat fast path, which writes the term beside the main loop: %v", planted, got)
-		}
-		if _, ok := newWire(h, n.life, n.stuck, true, n.witnesses, n.past).(raft.WithPreVote); !ok {
-			t.Fatal("the guard hides pre-votes")
-		}
+	_, inner := raft.NewInmemTransport("a")
+	h := &handlerTransport{InmemTransport: inner}
+	n := bootstrap(t, t.TempDir(), func(c *Config) {
+		c.Transport = func(Identity) (raft.Transport, error) { return h, nil }
+	})
+	mustView(t, n)
+	if h.handler != nil {
+		t.Fatal("the library got its heartbeat fast path, which writes the term beside the main loop")
+	}
+	if _, ok := newWire(h, n.life, n.stuck, n.witnesses, n.past).(raft.WithPreVote); !ok {
+		t.Fatal("the guard hides pre-votes")
 	}
 }
 
 // A late InstallSnapshot of the same term must change neither the state nor the last index that reads ask for.
 func TestOlderSnapshotIsRefused(t *testing.T) {
-	f := newFollower(t, true)
+	f := newFollower(t)
 	if err := f.install(60); err != nil {
 		t.Fatal(err)
 	}
@@ -263,9 +257,19 @@ func (o *obedient) Restore(r io.ReadCloser) error {
 	return err
 }
 
+// unlistedSnaps hides the snapshots that it holds, so that none counts as older than another.
+type unlistedSnaps struct{ raft.SnapshotStore }
+
+func (unlistedSnaps) List() ([]*raft.SnapshotMeta, error) { return nil, nil }
+
 // Without the two guards against a late InstallSnapshot the library obeys it, and the node forgets what it has acknowledged.
 func TestWithoutGuardsAnOlderSnapshotIsObeyed(t *testing.T) {
-	f := newFollower(t, true, func(cfg *Config) { cfg.FSM, cfg.mutation.anySnapshot = newObedient(t), true })
+	f := newFollower(t, func(cfg *Config) {
+		cfg.FSM = newObedient(t)
+		cfg.storage = func(*Config) (Storage, raft.SnapshotStore, Identity, error) {
+			return inmemStorage{raft.NewInmemStore()}, unlistedSnaps{newSimSnaps()}, Identity{"f", "c"}, nil
+		}
+	})
 	for _, index := range []uint64{60, 30} {
 		if err := f.install(index); err != nil {
 			t.Fatal(err)
@@ -312,25 +316,20 @@ func TestSinkBelowNewest(t *testing.T) {
 
 // An idle new leader must serve reads: its last entry is a no-op, which never reaches the state machine.
 func TestIdleNewLeaderServes(t *testing.T) {
-	for _, planted := range []bool{false, true} {
-		t.Run(fmt.Sprintf("planted=%v", planted), func(t *testing.T) {
-			inBubble(t, func(t *testing.T) {
-				c := newSim(t, 1, 3, func(cfg *Config) { cfg.mutation.noTermStart = planted })
-				c.boot(3)
-				l := c.awaitLeader("")
-				c.isolate(l.id)
-				l = c.awaitLeader(l.id)
-				time.Sleep(2 * time.Second) // idle
-				_, err := c.read(l.up())
-				if planted != (err != nil) {
-					t.Errorf("read on an idle new leader: %v", err)
-				}
-				for _, e := range c.end() {
-					t.Error(e)
-				}
-			})
-		})
-	}
+	inBubble(t, func(t *testing.T) {
+		c := newSim(t, 1, 3, nil)
+		c.boot(3)
+		l := c.awaitLeader("")
+		c.isolate(l.id)
+		l = c.awaitLeader(l.id)
+		time.Sleep(2 * time.Second) // idle
+		if _, err := c.read(l.up()); err != nil {
+			t.Errorf("read on an idle new leader: %v", err)
+		}
+		for _, e := range c.end() {
+			t.Error(e)
+		}
+	})
 }
 
 func (c *sim) isolate(id string) { c.net.isolate(id) }
@@ -338,12 +337,9 @@ func (c *sim) isolate(id string) { c.net.isolate(id) }
 // TestDeadTail: a leader is cut off with writes of its own, and comes back while its successor's disk is slow. Without
 // the clamp it commits and applies its own dead entries.
 func TestDeadTail(t *testing.T) {
-	run := func(t *testing.T, seed uint64, clamp bool) (diverged bool) {
+	run := func(t *testing.T, seed uint64) (diverged bool) {
 		inBubble(t, func(t *testing.T) {
-			c := newSim(t, seed, 3, func(cfg *Config) {
-				cfg.mutation.noClamp = !clamp
-				cfg.SnapshotThreshold = 1 << 30
-			})
+			c := newSim(t, seed, 3, func(cfg *Config) { cfg.SnapshotThreshold = 1 << 30 })
 			c.net.timeout, c.net.base, c.net.jitter = 10*time.Millisecond, 100*time.Microsecond, 100*time.Microsecond
 			c.pipe = true
 			c.boot(3)
@@ -378,19 +374,11 @@ func TestDeadTail(t *testing.T) {
 		})
 		return diverged
 	}
-	const runs = 40
-	for seed := range uint64(runs) {
-		if run(t, seed, true) {
-			t.Fatalf("seed %d: diverged with the clamp", seed)
+	for seed := range seeds(40) {
+		if run(t, seed) {
+			t.Fatalf("seed %d: the states diverged", seed)
 		}
 	}
-	for seed := range uint64(3 * runs) {
-		if run(t, seed, false) {
-			t.Logf("without the clamp: diverged with seed %d", seed)
-			return
-		}
-	}
-	t.Fatal("planted: without the clamp nothing diverged; the test would not notice that it is gone")
 }
 
 // nextLeader waits for another leader, whether or not it has opened its term.
@@ -405,30 +393,12 @@ func (c *sim) nextLeader(not string) *simNode {
 	return nil
 }
 
-// verifyRead is a read by raft.VerifyLeader with every precaution: it is the planted fault of TestDeposedLeader.
-func verifyRead(ctx context.Context, n *Node) (*fsm.State, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ReadTimeout)
-	defer cancel()
-	term, commit := n.raft.CurrentTerm(), n.raft.CommitIndex()
-	if n.raft.State() != raft.Leader {
-		return nil, ErrNoQuorum
-	}
-	if err := n.await(ctx, futureFunc(func() error { return n.raft.VerifyLeader().Error() })); err != nil {
-		return nil, ErrNoQuorum
-	}
-	if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
-		return nil, ErrNoQuorum
-	}
-	return n.fsm.Wait(ctx, commit)
-}
-
 // TestDeposedLeader: a leader's disk stalls, it is cut off while answers to it are on their way, others elect and write,
 // and the answers arrive late. A read by VerifyLeader believes them; a quorum round does not.
 func TestDeposedLeader(t *testing.T) {
-	run := func(t *testing.T, seed uint64, read func(context.Context, *Node) (*fsm.State, error)) (served, stale int64) {
+	run := func(t *testing.T, seed uint64) (served, stale int64) {
 		inBubble(t, func(t *testing.T) {
 			c := newSim(t, seed, 3, func(cfg *Config) {
-				cfg.mutation.read = read
 				// The leader itself notices nothing for long.
 				cfg.LeaseTimeout, cfg.HeartbeatTimeout, cfg.ElectionTimeout = 150*time.Millisecond, 150*time.Millisecond, 150*time.Millisecond
 			})
@@ -442,22 +412,11 @@ func TestDeposedLeader(t *testing.T) {
 		})
 		return served, stale
 	}
-	var all int64
 	for seed := range seeds(2) {
-		served, stale := run(t, seed, nil)
-		if all += served; stale > 0 {
-			t.Fatalf("seed %d: %d stale quorum reads", seed, stale)
+		if served, stale := run(t, seed); served == 0 || stale > 0 {
+			t.Fatalf("seed %d: %d of %d reads were stale", seed, stale, served)
 		}
 	}
-	var vall int64
-	for seed := range uint64(20) {
-		served, stale := run(t, seed, verifyRead)
-		if vall += served; stale > 0 {
-			t.Logf("quorum rounds: 0 of %d stale; VerifyLeader: %d of %d", all, stale, vall)
-			return
-		}
-	}
-	t.Fatalf("planted: VerifyLeader gave none of %d reads stale; the simulation would not notice it", vall)
 }
 
 // A node does not propose what a node of an earlier version could not read, whoever is asked.

@@ -78,7 +78,7 @@ func newRegion(t testing.TB, dir string, options ...func(*Config)) *Node {
 
 // trailing is how many entries a snapshot leaves in the log.
 func trailing(entries uint64) func(*Config) {
-	return func(c *Config) { c.mutation.trailing = entries }
+	return func(c *Config) { c.trailingLogs = entries }
 }
 
 func seconds(t testing.TB, s float64) context.Context {
@@ -114,6 +114,15 @@ func mustPropose(t testing.TB, n *Node, c fsm.Command) fsm.Result {
 		t.Fatalf("propose: %+v, %v", res, err)
 	}
 	return res
+}
+
+// announce says for each of the nodes that it knows every feature level, as real nodes do at start.
+func announce(t testing.TB, leader *Node, ids ...string) {
+	t.Helper()
+	for _, id := range ids {
+		row := fsm.Node{ID: id, Address: id, FeatureLevel: fsm.MaxLevel()}
+		mustPropose(t, leader, fsm.Command{Attempt: 1, Body: &fsm.PutNode{Node: row}})
+	}
 }
 
 func mustView(t testing.TB, n *Node) *fsm.State {

@@ -47,10 +47,6 @@ func (n *Node) beginTerm() {
 	n.office.mu.Lock()
 	n.office.cancel = cancel
 	n.office.mu.Unlock()
-	if n.cfg.mutation.noTermStart {
-		n.takeOffice(&leadership{n.raft.CurrentTerm(), ctx})
-		return
-	}
 	n.background(func() {
 		if term, ok := n.openTerm(ctx); ok {
 			n.takeOffice(&leadership{term, ctx})

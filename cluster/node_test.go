@@ -225,7 +225,7 @@ func TestSecondProcessIsLockedOut(t *testing.T) {
 	dir := t.TempDir()
 	bootstrap(t, dir)
 	cfg := diskConfig(t, dir)
-	cfg.mutation.lockTimeout = 100 * time.Millisecond
+	cfg.lockWait = 100 * time.Millisecond
 	if n, err := Open(cfg); err == nil {
 		n.Close()
 		t.Fatal("opened twice")

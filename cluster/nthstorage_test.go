@@ -207,7 +207,7 @@ func TestNodeEndsWithItsStorage(t *testing.T) {
 			}
 			open := func(s Storage, fatal func(error)) (*Node, error) {
 				cfg := Config{FSM: newFSM(t), Fatal: fatal, MinFree: -1, Ballast: -1}
-				cfg.mutation.storage = func(*Config) (Storage, raft.SnapshotStore, Identity, error) { return s, snaps, Identity{"n", "c"}, nil }
+				cfg.storage = func(*Config) (Storage, raft.SnapshotStore, Identity, error) { return s, snaps, Identity{"n", "c"}, nil }
 				return Open(cfg)
 			}
 			s = &nthStorage{Storage: disk, at: n}

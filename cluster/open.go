@@ -55,7 +55,7 @@ func (n *Node) onFatal(err error) {
 
 // openStorage opens what the node keeps on the disk.
 func (n *Node) openStorage() (Storage, error) {
-	if open := n.cfg.mutation.storage; open != nil {
+	if open := n.cfg.storage; open != nil {
 		s, snaps, id, err := open(n.cfg)
 		n.snaps, n.id = &snapshots{inner: snaps}, id
 		return s, err
@@ -118,10 +118,9 @@ func (n *Node) start(inner Storage) error {
 	}
 	n.oldLog = n.store.last.Load()
 	n.snaps.started()
-	n.snaps.any = n.cfg.mutation.anySnapshot
 	n.reader = &reader{self: n.server, clusterID: n.id.ClusterID, fsm: n.fsm, local: n.lastIndex, peers: n.cfg.Peers,
-		clocks: n.clocks, reask: n.cfg.ReaskInterval, mutation: &n.cfg.mutation}
-	n.batches = &batches{round: n.readRound, timeout: n.cfg.ReadTimeout, parent: n.alive, joinRun: n.cfg.mutation.joinRunning}
+		clocks: n.clocks, reask: n.cfg.ReaskInterval}
+	n.batches = &batches{round: n.readRound, timeout: n.cfg.ReadTimeout, parent: n.alive}
 	return nil
 }
 
@@ -136,11 +135,7 @@ func (n *Node) transport() (raft.Transport, error) {
 			return nil, fmt.Errorf("cluster: transport: %w", err)
 		}
 	}
-	w := newWire(t, n.life, n.stuck, !n.cfg.mutation.noClamp, n.witnesses, n.past)
-	if n.cfg.mutation.fastPath {
-		return t, nil
-	}
-	return w, nil
+	return newWire(t, n.life, n.stuck, n.witnesses, n.past), nil
 }
 
 // newRaft starts the library in a goroutine of its own: it writes its term, and a write that fails ends its goroutine.

@@ -25,9 +25,6 @@ func (n *Node) View(ctx context.Context) (*fsm.State, error) {
 	if err := n.stopErr(); err != nil {
 		return nil, err
 	}
-	if f := n.cfg.mutation.read; f != nil {
-		return f(ctx, n)
-	}
 	if s, err := n.soleWait(ctx); s != nil || err != nil {
 		return s, err
 	}
@@ -127,11 +124,9 @@ type batches struct {
 	round   func(context.Context) (*fsm.State, error)
 	timeout time.Duration
 	parent  context.Context
-	joinRun bool // planted fault: join the running round
 
 	mu      sync.Mutex
 	next    *batch // waits to run
-	current *batch // runs; nil if none does. Only joinRun needs it
 	running bool   // a goroutine runs rounds
 }
 
@@ -158,9 +153,6 @@ func (b *batches) view(ctx context.Context) (*fsm.State, error) {
 func (b *batches) join() *batch {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.joinRun && b.current != nil {
-		return b.current
-	}
 	if b.next == nil {
 		b.next = &batch{done: make(chan struct{})}
 	}
@@ -186,9 +178,9 @@ func (b *batches) take() *batch {
 	runtime.Gosched()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.current, b.next = b.next, nil
-	b.running = b.current != nil
-	return b.current
+	w := b.next
+	b.next, b.running = nil, w != nil
+	return w
 }
 
 // readRound is the round that readers share, with its bookkeeping.

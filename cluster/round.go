@@ -55,7 +55,6 @@ type reader struct {
 	peers     Peers
 	clocks    *clocks
 	reask     time.Duration
-	mutation  *mutation
 
 	rounds  atomic.Uint64 // configurations asked under
 	asked   atomic.Uint64 // questions sent to other voters
@@ -92,12 +91,9 @@ func (r *reader) round(ctx context.Context) (*fsm.State, error) {
 // electorate says which voters are asked, and whether this node belongs to the configuration. A non-voter may read; its
 // own answer does not count.
 func (r *reader) electorate(cfg raft.Configuration) (voters []raft.Server, member bool) {
-	if r.mutation.electorate != nil {
-		cfg = r.mutation.electorate(cfg)
-	}
 	for _, s := range cfg.Servers {
 		member = member || s.ID == r.self
-		if s.Suffrage == raft.Voter || r.mutation.nonvoters {
+		if s.Suffrage == raft.Voter {
 			voters = append(voters, s)
 		}
 	}
@@ -131,7 +127,7 @@ func (r *reader) under(ctx context.Context, cfgIndex uint64, voters []raft.Serve
 		case s := <-w.reached:
 			return r.accept(s, cfgIndex), nil
 		case <-again.C:
-			if i, _ := r.fsm.State().Config(); i != cfgIndex && !r.mutation.noCfgCheck {
+			if i, _ := r.fsm.State().Config(); i != cfgIndex {
 				return nil, nil
 			}
 			r.reasked.Add(1)
@@ -148,7 +144,7 @@ func (r *reader) under(ctx context.Context, cfgIndex uint64, voters []raft.Serve
 // accept returns the state if it may be served: it has reached the target and its configuration is still the one whose
 // voters were asked. Otherwise nil: the round starts over.
 func (r *reader) accept(s *fsm.State, cfgIndex uint64) *fsm.State {
-	if i, _ := s.Config(); i != cfgIndex && !r.mutation.noCfgCheck {
+	if i, _ := s.Config(); i != cfgIndex {
 		return nil
 	}
 	return s

@@ -43,7 +43,7 @@ type roundLab struct {
 func newRoundLab(t *testing.T, self string, peers Peers, voters ...string) *roundLab {
 	l := &roundLab{t: t, fsm: newFSM(t)}
 	l.reader = &reader{self: raft.ServerID(self), clusterID: "c", fsm: l.fsm, peers: peers, clocks: newClocks(time.Now),
-		reask: 50 * time.Millisecond, mutation: &mutation{}}
+		reask: 50 * time.Millisecond}
 	l.local = func() (uint64, error) { return max(l.own.Load(), l.fsm.State().Index()), nil }
 	if len(voters) > 0 {
 		l.configure(1, voters...)
@@ -144,48 +144,39 @@ func TestRoundMembership(t *testing.T) {
 	})
 	// A non-voter may read; but neither its own answer nor another non-voter's counts. Of the voters b, c and d, the
 	// last two have committed a write that the others lack.
-	for _, planted := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			l := newRoundLab(t, "a", says(map[string]uint64{"b": 1, "e": 1}))
-			l.mutation.nonvoters = planted
-			c := groupOf("a", "b", "c", "d", "e")
-			c.Servers[0].Suffrage, c.Servers[4].Suffrage = raft.Nonvoter, raft.Nonvoter
-			l.fsm.StoreConfiguration(1, c)
-			if i, err := l.run(time.Second); planted != (err == nil) {
-				t.Fatalf("planted %v: served %d, %v", planted, i, err)
-			}
-			l.mutation.nonvoters = false
-			l.peers = says(map[string]uint64{"b": 1, "c": 1})
-			if i, err := l.run(time.Second); err != nil || i != 1 {
-				t.Fatalf("a non-voter with a majority of the voters: %d, %v", i, err)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		l := newRoundLab(t, "a", says(map[string]uint64{"b": 1, "e": 1}))
+		c := groupOf("a", "b", "c", "d", "e")
+		c.Servers[0].Suffrage, c.Servers[4].Suffrage = raft.Nonvoter, raft.Nonvoter
+		l.fsm.StoreConfiguration(1, c)
+		if i, err := l.run(time.Second); err == nil {
+			t.Fatalf("served %d by the answers of non-voters", i)
+		}
+		l.peers = says(map[string]uint64{"b": 1, "c": 1})
+		if i, err := l.run(time.Second); err != nil || i != 1 {
+			t.Fatalf("a non-voter with a majority of the voters: %d, %v", i, err)
+		}
+	})
 }
 
 // Voters 0, 1, 2; 0 is removed at 5, then 1 at 6, and 2 alone commits a write at 7. Node 1 has only the first removal.
 // Node 0 hears of 5 and gets it: what it has then is not the configuration it asked under, and must not be served.
 func TestRoundSeesConfigurationChange(t *testing.T) {
-	for _, planted := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			l := newRoundLab(t, "0", says(map[string]uint64{"1": 5}), "0", "1", "2")
-			l.mutation.noCfgCheck = planted
-			l.apply(4)
-			go func() {
-				time.Sleep(20 * time.Millisecond)
-				l.configure(5, "1", "2")
-			}()
-			i, err := l.run(time.Second)
-			switch {
-			case planted && (err != nil || i != 5):
-				t.Fatalf("planted: %d, %v; the test would not notice that the check is gone", i, err)
-			case !planted && !errors.Is(err, ErrNotMember):
-				t.Fatalf("served %d without the write at 7, %v", i, err)
-			case !planted && l.redone.Load() != 1:
-				t.Fatalf("redone %d times", l.redone.Load())
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		l := newRoundLab(t, "0", says(map[string]uint64{"1": 5}), "0", "1", "2")
+		l.apply(4)
+		go func() {
+			time.Sleep(20 * time.Millisecond)
+			l.configure(5, "1", "2")
+		}()
+		i, err := l.run(time.Second)
+		switch {
+		case !errors.Is(err, ErrNotMember):
+			t.Fatalf("served %d without the write at 7, %v", i, err)
+		case l.redone.Load() != 1:
+			t.Fatalf("redone %d times", l.redone.Load())
+		}
+	})
 }
 
 // Node 0 of {0,1,2,3} holds an uncommitted configuration {0,1,2} at 3, which the library calls its latest. A leader of a
@@ -199,9 +190,6 @@ func TestRoundAsksTheAppliedConfiguration(t *testing.T) {
 				delete(last, "2")
 			}
 			l := newRoundLab(t, "0", says(last), "0", "1", "2", "3")
-			if planted {
-				l.mutation.electorate = func(raft.Configuration) raft.Configuration { return groupOf("0", "1", "2") }
-			}
 			l.apply(2)
 			l.own.Store(3)
 			go func() {
@@ -209,14 +197,15 @@ func TestRoundAsksTheAppliedConfiguration(t *testing.T) {
 				l.own.Store(4)
 				l.apply(3) // fed the no-op's place, without 4
 			}()
-			i, err := l.run(500 * time.Millisecond)
 			if planted {
-				if err != nil || i != 3 {
-					t.Fatalf("planted: served %d, %v; the test would not notice which configuration is asked", i, err)
+				index, _ := l.fsm.State().Config()
+				s, err := l.under(seconds(t, 1), index, groupOf("0", "1", "2").Servers)
+				if s == nil || s.Index() != 3 {
+					t.Fatalf("planted: entry 3 was not served, %v; the test would not notice which configuration is asked", err)
 				}
 				return
 			}
-			if !errors.Is(err, ErrNoQuorum) {
+			if i, err := l.run(500 * time.Millisecond); !errors.Is(err, ErrNoQuorum) {
 				t.Fatalf("served %d without the configuration at 4, %v", i, err)
 			}
 			l.configure(4, "1", "2", "3")
@@ -327,51 +316,45 @@ func TestRoundWithoutPeers(t *testing.T) {
 // A reader that comes while a round runs must not be served by it: the questions may have been answered before a write
 // that this reader has to see.
 func TestReadersJoinOnlyTheNextRound(t *testing.T) {
-	for _, planted := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			var rounds []chan struct{}
-			states := []*fsm.State{newRoundLab(t, "a", nil, "a").fsm.State(), newRoundLab(t, "a", nil, "a").fsm.State()}
-			b := &batches{timeout: time.Minute, parent: t.Context(), joinRun: planted, round: func(context.Context) (*fsm.State, error) {
-				end := make(chan struct{})
-				rounds = append(rounds, end)
-				s := states[min(len(rounds), 2)-1]
-				<-end
-				return s, nil
-			}}
-			got := make([]*fsm.State, 4)
-			var wg sync.WaitGroup
-			read := func(i int) {
-				wg.Go(func() { got[i], _ = b.view(t.Context()) })
-				synctest.Wait()
-			}
-			read(0) // starts the first round
-			read(1) // comes while it runs
-			read(2)
-			close(rounds[0])
+	synctest.Test(t, func(t *testing.T) {
+		var rounds []chan struct{}
+		states := []*fsm.State{newRoundLab(t, "a", nil, "a").fsm.State(), newRoundLab(t, "a", nil, "a").fsm.State()}
+		b := &batches{timeout: time.Minute, parent: t.Context(), round: func(context.Context) (*fsm.State, error) {
+			end := make(chan struct{})
+			rounds = append(rounds, end)
+			s := states[min(len(rounds), 2)-1]
+			<-end
+			return s, nil
+		}}
+		got := make([]*fsm.State, 4)
+		var wg sync.WaitGroup
+		read := func(i int) {
+			wg.Go(func() { got[i], _ = b.view(t.Context()) })
 			synctest.Wait()
-			if got[0] != states[0] {
-				t.Fatal("the first reader was not served by the first round")
-			}
-			if early := got[1] != nil; early != planted {
-				t.Fatalf("planted %v: a reader was served by a round that began before it: %v", planted, early)
-			}
-			if planted {
-				wg.Wait()
-				return
-			}
-			read(3) // joins the third
-			close(rounds[1])
-			synctest.Wait()
-			if got[1] != states[1] || got[2] != states[1] || got[3] != nil {
-				t.Fatal("the second round should have served those who waited for it")
-			}
-			close(rounds[2])
-			wg.Wait()
-			if len(rounds) != 3 {
-				t.Fatalf("%d rounds for four readers", len(rounds))
-			}
-		})
-	}
+		}
+		read(0) // starts the first round
+		read(1) // comes while it runs
+		read(2)
+		close(rounds[0])
+		synctest.Wait()
+		if got[0] != states[0] {
+			t.Fatal("the first reader was not served by the first round")
+		}
+		if got[1] != nil {
+			t.Fatal("a reader was served by a round that began before it")
+		}
+		read(3) // joins the third
+		close(rounds[1])
+		synctest.Wait()
+		if got[1] != states[1] || got[2] != states[1] || got[3] != nil {
+			t.Fatal("the second round should have served those who waited for it")
+		}
+		close(rounds[2])
+		wg.Wait()
+		if len(rounds) != 3 {
+			t.Fatalf("%d rounds for four readers", len(rounds))
+		}
+	})
 }
 
 func TestReaderLeavesWithItsContext(t *testing.T) {

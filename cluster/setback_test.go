@@ -17,12 +17,12 @@ func TestClocksAheadAtBoot(t *testing.T) {
 		var ahead atomic.Int64
 		ahead.Store(int64(24 * time.Hour))
 		c := newSim(t, 7, 3, func(cfg *Config) {
-			cfg.mutation.anyLevel = true // nobody announces anything here
 			cfg.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 		})
 		c.boot(3)
 		lead := c.awaitLeader("").up()
 		mustPropose(t, lead, fsm.Command{Attempt: 1, Body: initBody()})
+		announce(t, lead, c.ids...)
 		time.Sleep(10 * time.Second)
 		mustPropose(t, lead, account(1))
 		ahead.Store(0)

@@ -42,9 +42,6 @@ type vigil struct {
 
 // watchSilence makes this node stand for election when its leader has been silent for HeartbeatTimeout.
 func (n *Node) watchSilence() {
-	if n.cfg.mutation.noVigil {
-		return
-	}
 	v := &vigil{limit: n.cfg.HeartbeatTimeout, looked: time.Now(), awake: time.Now()}
 	if n.alone() { // there is no leader whose silence could be waited for
 		n.past.sure.Store(true) // nor is there a voter to ask: recall may not have got that far, and the first election would fail
@@ -141,9 +138,6 @@ func (n *Node) findPlace(leader raft.ServerID) *atomic.Int64 {
 		}
 		n.background(func() {
 			a, err := n.question(n.alive, s)
-			if n.cfg.mutation.noPlace {
-				a.LastIndex = own
-			}
 			if err == nil && cmp.Or(cmp.Compare(a.LastIndex, own), cmp.Compare(s.ID, n.server)) < 0 {
 				place.Add(1)
 			}

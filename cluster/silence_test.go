@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -23,82 +24,63 @@ func patient(cfg *Config) {
 // The leader dies at any moment: another one is in office soon after one timeout, every time.
 func TestFailoverTime(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
-		for _, planted := range []bool{false, true} {
-			var took []time.Duration
-			inBubble(t, func(t *testing.T) {
-				c := newSim(t, uint64(nodes), nodes, func(cfg *Config) {
-					patient(cfg)
-					cfg.mutation.noVigil = planted
-				})
-				c.boot(nodes)
-				phase := rand.New(rand.NewPCG(7, uint64(nodes)))
-				for i := range 8 {
-					l := c.awaitLeader("")
-					c.propose(l.up(), fmt.Sprint("x", i), time.Second)
-					time.Sleep(time.Second + time.Duration(phase.Int64N(int64(2*time.Second))))
-					c.kill(l.id)
-					start := time.Now()
-					c.awaitLeader(l.id)
-					took = append(took, time.Since(start))
-					c.start(l.id)
-				}
-				for _, e := range c.end() {
-					t.Error(e)
-				}
-			})
-			slices.Sort(took)
-			median, longest := took[len(took)/2], took[len(took)-1]
-			t.Logf("%d nodes, by the library alone: %v: median %v, longest %v", nodes, planted, median, longest)
-			// A split vote, which costs another timeout, must be rare.
-			if most := 1500 * time.Millisecond; !planted && (median > most || took[len(took)-2] > most) {
-				t.Errorf("%d nodes: without a leader for %v", nodes, took)
-			} else if planted && median < most {
-				t.Errorf("planted: median %v: the test proves nothing", median)
+		var took []time.Duration
+		inBubble(t, func(t *testing.T) {
+			c := newSim(t, uint64(nodes), nodes, patient)
+			c.boot(nodes)
+			phase := rand.New(rand.NewPCG(7, uint64(nodes)))
+			for i := range 8 {
+				l := c.awaitLeader("")
+				c.propose(l.up(), fmt.Sprint("x", i), time.Second)
+				time.Sleep(time.Second + time.Duration(phase.Int64N(int64(2*time.Second))))
+				c.kill(l.id)
+				start := time.Now()
+				c.awaitLeader(l.id)
+				took = append(took, time.Since(start))
+				c.start(l.id)
 			}
+			for _, e := range c.end() {
+				t.Error(e)
+			}
+		})
+		slices.Sort(took)
+		median, longest := took[len(took)/2], took[len(took)-1]
+		t.Logf("%d nodes: median %v, longest %v", nodes, median, longest)
+		// A split vote, which costs another timeout, must be rare.
+		if most := 1500 * time.Millisecond; median > most || took[len(took)-2] > most {
+			t.Errorf("%d nodes: without a leader for %v", nodes, took)
 		}
 	}
 }
 
 // Of two survivors only the one with the longer log can win; whichever that is, it wins at the first try.
 func TestLongerLogStandsLast(t *testing.T) {
-	late := 0
-	for _, planted := range []bool{false, true} {
-		for seed := range uint64(6) {
-			inBubble(t, func(t *testing.T) {
-				c := newSim(t, seed, 3, func(cfg *Config) {
-					patient(cfg)
-					cfg.mutation.noPlace = planted
-				})
-				c.boot(3)
-				l := c.awaitLeader("")
-				c.propose(l.up(), "before", time.Second)
-				time.Sleep(time.Second)
-				behind := c.followers(l)[seed%2]
-				c.isolate(behind.id)
-				if err := c.propose(l.up(), "to-one", time.Second); err != nil {
-					t.Errorf("with a majority: %v", err)
-				}
-				c.kill(l.id)
-				c.net.heal()
-				start := time.Now()
-				next := c.awaitLeader(l.id)
-				if next == behind {
-					t.Error("a node without what was acknowledged leads")
-				}
-				switch d := time.Since(start); {
-				case d > 1500*time.Millisecond && planted:
-					late++
-				case d > 1500*time.Millisecond:
-					t.Errorf("seed %d: %v", seed, d)
-				}
-				for _, e := range c.end() {
-					t.Error(e)
-				}
-			})
-		}
-	}
-	if late == 0 {
-		t.Error("planted: never late; the test proves nothing")
+	for seed := range uint64(6) {
+		inBubble(t, func(t *testing.T) {
+			c := newSim(t, seed, 3, patient)
+			c.boot(3)
+			l := c.awaitLeader("")
+			c.propose(l.up(), "before", time.Second)
+			time.Sleep(time.Second)
+			behind := c.followers(l)[seed%2]
+			c.isolate(behind.id)
+			if err := c.propose(l.up(), "to-one", time.Second); err != nil {
+				t.Errorf("with a majority: %v", err)
+			}
+			c.kill(l.id)
+			c.net.heal()
+			start := time.Now()
+			next := c.awaitLeader(l.id)
+			if next == behind {
+				t.Error("a node without what was acknowledged leads")
+			}
+			if d := time.Since(start); d > 1500*time.Millisecond {
+				t.Errorf("seed %d: without a leader for %v", seed, d)
+			}
+			for _, e := range c.end() {
+				t.Error(e)
+			}
+		})
 	}
 }
 
@@ -215,27 +197,27 @@ func TestWriteWithAHungLeader(t *testing.T) {
 
 // The only voter of a group leads as soon as it is up: it waits for nobody.
 func TestOnlyVoterLeadsAtOnce(t *testing.T) {
-	for _, planted := range []bool{false, true} {
-		var took time.Duration
-		inBubble(t, func(t *testing.T) {
-			c := newSim(t, 1, 1, func(cfg *Config) {
-				patient(cfg)
-				cfg.mutation.noVigil = planted
-				cfg.mutation.lateRecall = !planted // there is nobody to be asked
-			})
-			c.boot(1)
-			l := c.awaitLeader("")
-			c.kill(l.id)
-			start := time.Now()
-			c.start(l.id)
-			c.awaitLeader("")
-			took = time.Since(start)
-			for _, e := range c.end() {
-				t.Error(e)
-			}
-		})
-		if quick := took < time.Second/2; quick == planted {
-			t.Errorf("planted %v: the only voter led after %v", planted, took)
+	inBubble(t, func(t *testing.T) {
+		c := newSim(t, 1, 1, patient)
+		c.boot(1)
+		l := c.awaitLeader("")
+		c.kill(l.id)
+		start := time.Now()
+		c.start(l.id)
+		c.awaitLeader("")
+		if took := time.Since(start); took >= time.Second/2 {
+			t.Errorf("the only voter led after %v", took)
 		}
-	}
+		// Nor does it wait for recall, which may not have run yet.
+		n := l.up()
+		n.past.sure.Store(false)
+		n.background(n.watchSilence)
+		synctest.Wait()
+		if !n.past.sure.Load() {
+			t.Error("the only voter waits for recall, although there is nobody to ask")
+		}
+		for _, e := range c.end() {
+			t.Error(e)
+		}
+	})
 }

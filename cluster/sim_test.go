@@ -122,7 +122,7 @@ func (c *sim) start(id string) *Node {
 	if c.mod != nil {
 		c.mod(&cfg)
 	}
-	cfg.mutation.storage = func(*Config) (Storage, raft.SnapshotStore, Identity, error) {
+	cfg.storage = func(*Config) (Storage, raft.SnapshotStore, Identity, error) {
 		return store, p.disk.snaps, Identity{NodeID: id, ClusterID: "c"}, nil
 	}
 	n, err := Open(cfg)

@@ -34,7 +34,6 @@ type snapshots struct {
 	// ever completed, so that going back to an older one would forget entries.
 	need   atomic.Uint64
 	failed atomic.Uint64 // snapshots that could not be completed
-	any    bool          // planted fault: close them in any order
 }
 
 var errOldSnapshot = errors.New("cluster: the snapshot is older than one that this node already has")
@@ -207,7 +206,7 @@ func (k *sinkGuard) finish() error {
 	k.store.mu.Lock()
 	defer k.store.mu.Unlock()
 	top, err := k.store.newest()
-	if err == nil && top != nil && top.Index > k.index && !k.store.any {
+	if err == nil && top != nil && top.Index > k.index {
 		err = fmt.Errorf("%w (%d, newest %d)", errOldSnapshot, k.index, top.Index)
 	}
 	if err != nil {

@@ -33,7 +33,7 @@ func withStill(t *testing.T, run func(t *testing.T, n *still)) {
 		s := new(still)
 		cfg := Config{FSM: newFSM(t), Fatal: func(error) {}, HeartbeatTimeout: time.Hour, MinFree: -1, Logger: slog.New(slog.NewTextHandler(&s.log, nil)),
 			Transport: func(Identity) (raft.Transport, error) { return ours, nil }}
-		cfg.mutation.storage = func(*Config) (Storage, raft.SnapshotStore, Identity, error) {
+		cfg.storage = func(*Config) (Storage, raft.SnapshotStore, Identity, error) {
 			return inmemStorage{raft.NewInmemStore()}, newSimSnaps(), Identity{"f", "c"}, nil
 		}
 		c, err := cfg.withDefaults()
@@ -456,7 +456,7 @@ func (a agreeing) RequestVote(_ raft.ServerID, _ raft.ServerAddress, _ *raft.Req
 func TestOnlyPromisesAreRemembered(t *testing.T) {
 	guarded := func(inner raft.Transport) (raft.Transport, *witnesses) {
 		seen, _ := loadWitnesses("")
-		return newWire(inner, newLifeline(nil), func() bool { return false }, true, seen, nil), seen
+		return newWire(inner, newLifeline(nil), func() bool { return false }, seen, nil), seen
 	}
 	for other, want := range map[agreeing]Mark{{yes: true}: {3, 7, 4}, {}: {}, {yes: true, err: errNth}: {}} {
 		w, seen := guarded(other)

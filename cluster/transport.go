@@ -35,7 +35,6 @@ type wire struct {
 	raft.Transport
 	life  *lifeline
 	stuck func() bool // the disk hangs
-	clamp func(*raft.AppendEntriesRequest) *raft.AppendEntriesRequest
 	// seen remembers what others promise, past says whether this node may stand for election.
 	seen *witnesses
 	past *past
@@ -56,12 +55,9 @@ type wireVote struct {
 	vote raft.WithPreVote
 }
 
-// newWire guards a transport. clamp is false only where a test shows what happens without.
-func newWire(t raft.Transport, life *lifeline, stuck func() bool, clamp bool, seen *witnesses, own *past) raft.Transport {
-	w := &wire{Transport: t, life: life, stuck: stuck, clamp: clampCommit, seen: seen, past: own}
-	if !clamp {
-		w.clamp = func(r *raft.AppendEntriesRequest) *raft.AppendEntriesRequest { return r }
-	}
+// newWire guards a transport.
+func newWire(t raft.Transport, life *lifeline, stuck func() bool, seen *witnesses, own *past) raft.Transport {
+	w := &wire{Transport: t, life: life, stuck: stuck, seen: seen, past: own}
 	if v, ok := t.(raft.WithPreVote); ok {
 		return &wireVote{w, v}
 	}
@@ -81,7 +77,7 @@ func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, r *raft.Ap
 	if w.silent() {
 		return errSilent
 	}
-	r = w.clamp(r)
+	r = clampCommit(r)
 	err := w.Transport.AppendEntries(id, to, r, out)
 	if err == nil {
 		w.noted(id)(r, out)
@@ -165,5 +161,5 @@ func (p *clampedPipeline) AppendEntries(r *raft.AppendEntriesRequest, out *raft.
 	// in a full pipeline, nobody closes it: replication to that peer stops for good, and Shutdown never returns.
 	stuck := time.AfterFunc(pipelineStall, func() { p.Close() })
 	defer stuck.Stop()
-	return p.AppendPipeline.AppendEntries(p.wire.clamp(r), out)
+	return p.AppendPipeline.AppendEntries(clampCommit(r), out)
 }

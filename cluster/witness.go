@@ -244,12 +244,6 @@ func (n *Node) recall() {
 	if n.cfg.Recall == nil {
 		return
 	}
-	if n.cfg.mutation.lateRecall {
-		select {
-		case <-time.After(time.Minute):
-		case <-n.alive.Done():
-		}
-	}
 	asked := map[raft.ServerID]bool{}
 	tick := time.NewTicker(n.cfg.PingInterval)
 	defer tick.Stop()

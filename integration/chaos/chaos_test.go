@@ -190,7 +190,7 @@ func TestEveryFaultIsHunted(t *testing.T) {
 	for _, h := range hunts {
 		hunted[h.bug] = true
 	}
-	for _, bug := range planted.All() {
+	for _, bug := range planted.Hunted() {
 		name := strings.TrimPrefix(bug, "planted/")
 		if !bytes.Contains(doc, []byte("`"+name+"`")) {
 			t.Errorf("docs/chaos.md does not mention %s", name)

@@ -88,7 +88,7 @@ func huntAll(ctx context.Context, o options, names []string) error {
 		return err
 	}
 	if o.binary == "" {
-		if o.binary, err = lab.Build(dir, "trent", false, planted.All(), "chaos"); err != nil {
+		if o.binary, err = lab.Build(dir, "trent", false, planted.Hunted(), "chaos"); err != nil {
 			return err
 		}
 	}

@@ -35,8 +35,25 @@ const (
 	IgnoreLevels      = "planted/ignore-levels"       // commands of a feature level are used before every node knows it
 )
 
+// Faults against the guards of package cluster. Only its own tests look for them.
+const (
+	NoClamp         = "planted/no-clamp"          // the commit index is sent as the library sets it
+	NoConfigCheck   = "planted/no-config-check"   // a round serves although the configuration has changed
+	FastPath        = "planted/fast-path"         // the library gets its heartbeat fast path
+	AnySnapshot     = "planted/any-snapshot"      // a snapshot is kept although there is a newer one
+	NoTermStart     = "planted/no-term-start"     // a new leader writes no command
+	LibraryTimers   = "planted/library-timers"    // only the library decides when to stand for election
+	StandByID       = "planted/stand-by-id"       // nodes stand for election in the order of their ids
+	SoleVoterRecall = "planted/sole-voter-recall" // the only voter waits until it has asked the others
+)
+
 // All lists the faults.
 func All() []string {
+	return append(Hunted(), NoClamp, NoConfigCheck, FastPath, AnySnapshot, NoTermStart, LibraryTimers, StandByID, SoleVoterRecall)
+}
+
+// Hunted lists the faults that the chaos harness looks for.
+func Hunted() []string {
 	return []string{
 		VerifyLeader, LocalReads, JoinRunningRound, CountNonvoters, AckUnknown, UnknownIsRefusal, AckBeforeSync, SkipReadSet,
 		ForgetRetryIDs, IgnoreRetryIDs, SnapshotDropsRow, MissDisable, MissRevoke, ApplyDiffers, StaleAlias, StalePolicy,

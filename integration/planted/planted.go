@@ -5,6 +5,7 @@ package planted
 
 import (
 	"encoding/json"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -30,7 +31,10 @@ type memoryKey struct {
 
 var active atomic.Pointer[set]
 
-func init() { Plant(nil, "") }
+// Variable names a fault that is planted from the start of the process.
+const Variable = "TRENT_PLANTED"
+
+func init() { Plant([]string{os.Getenv(Variable)}, "") }
 
 // Plant makes the named faults the planted ones; salt differs between nodes.
 func Plant(names []string, salt string) { active.Store(&set{names: names, salt: salt}) }
