@@ -116,8 +116,8 @@ chaos: tools ## break a cluster in every possible way and check what its clients
 	$(CHAOS) run -duration $(if $(filter command line environment,$(origin DURATION)),$(DURATION),10m) -seed $(or $(SEED),0) -nodes $(or $(NODES),3) \
 		-regions $(or $(REGIONS),1) -faults $(or $(FAULTS),all) -workloads $(or $(WORKLOADS),all) -hsm $(or $(HSM),embedded) -rounds $(or $(ROUNDS),500)
 
-chaos-planted: tools ## show that the harness finds every planted fault
-	$(CHAOS) planted -seed $(or $(SEED),1)
+chaos-planted: tools ## show that the harness finds every planted fault; ONLY names some
+	$(CHAOS) planted -seed $(or $(SEED),1) $(ONLY)
 
 planted: ## show that the tests of package cluster and the simulator find their planted faults
 	$(GO) test -count=1 -timeout 30m -v ./integration/planted/overlay -rebuild

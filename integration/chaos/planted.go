@@ -83,12 +83,17 @@ type caught struct {
 
 // huntAll looks for every planted fault, or those named, and returns an error if one is not found.
 func huntAll(ctx context.Context, o options, names []string) error {
+	for _, name := range names {
+		if !slices.Contains(planted.Hunted(), "planted/"+name) {
+			return fmt.Errorf("the harness hunts no fault %q; docs/chaos.md lists them", name)
+		}
+	}
 	dir, err := o.directory()
 	if err != nil {
 		return err
 	}
 	if o.binary == "" {
-		if o.binary, err = lab.Build(dir, "trent", false, planted.Hunted(), "chaos"); err != nil {
+		if o.binary, err = lab.Build(dir, "trent", false, planted.All(), "chaos"); err != nil {
 			return err
 		}
 	}

@@ -173,6 +173,10 @@ func (f *finding) recorded(op *history.Op, records []Record, lossy bool) {
 	}
 }
 
+// IntactSuffix ends the name of the copy that the harness makes of a segment before it damages it.
+// The copy lies beside the segment, and nodes ignore it.
+const IntactSuffix = ".intact"
+
 // ParseLog reads the records of a segment of an audit log. The bytes after the last line break are space that the log has reserved, or a line
 // that is being written.
 func ParseLog(node string, segment []byte) (records []Record, err error) {

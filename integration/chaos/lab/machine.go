@@ -95,7 +95,11 @@ func (n *Node) TruncateAudit() error {
 		return errors.Join(err, fmt.Errorf("%s has no audit log", n.Name))
 	}
 	slices.Sort(all)
-	return os.Truncate(all[len(all)-1], 0)
+	open := all[len(all)-1]
+	if _, err := keepIntact(open); err != nil {
+		return err
+	}
+	return os.Truncate(open, 0)
 }
 
 // Logged returns the last line of the node's log file, after a position, that contains a text.

@@ -56,7 +56,11 @@ func damaged(part lab.Part) func(context.Context, *env) (*active, error) {
 			return shown("%s of %s, %s: it serves, which the checks judge", part, n.Name, what), nil
 		case err == nil:
 			// No answer depends on an audit log: the node goes on, reports what it found, and its log fails verification.
-			return shown("%s of %s, %s: %s", part, n.Name, what, auditSays(ctx, n)), replace(ctx, e)
+			said, verifies := auditSays(ctx, n)
+			if verifies && what.AltersRecords() {
+				e.broken("the audit log of %s verifies with an altered record (%s)", n.Name, what)
+			}
+			return shown("%s of %s, %s: %s", part, n.Name, what, said), replace(ctx, e)
 		case n.Running():
 			return nil, fmt.Errorf("%s neither serves nor ends (%s, %s): %w", n.Name, part, what, err)
 		}
@@ -107,11 +111,11 @@ func refusal(path string, from int64) string {
 }
 
 // auditSays returns what the operator's verification says about a node's log.
-func auditSays(ctx context.Context, n *lab.Node) string {
+func auditSays(ctx context.Context, n *lab.Node) (said string, verifies bool) {
 	out, err := exec.CommandContext(ctx, n.Region.Binary(), "audit", "verify", n.AuditDir()).CombinedOutput()
 	if err == nil {
-		return "its log verifies: the damage is outside its records"
+		return "its log verifies", true
 	}
 	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-	return "its log does not verify: " + lines[len(lines)-1]
+	return "its log does not verify: " + lines[len(lines)-1], false
 }

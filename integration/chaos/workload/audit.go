@@ -2,11 +2,13 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/trentkms/trent/integration/chaos/check"
@@ -72,43 +74,54 @@ func absent(t *Target, ops []history.Op) map[string]bool {
 	return gone
 }
 
-func readAudit(n Node) (records []check.Record, err error) {
-	files, err := filepath.Glob(filepath.Join(n.AuditDir, "*.jsonl"))
-	if err != nil {
-		return nil, err
+// readAudit reads a node's log, and those of its predecessors if it was replaced: an operator keeps
+// them, and once all nodes have been replaced no other log covers the time before.
+func readAudit(n Node) ([]check.Record, error) {
+	records, err := readLog(n.Name, n.AuditDir)
+	former, _ := filepath.Glob(n.AuditDir + ".*") // the pattern is valid
+	for _, dir := range former {
+		// After a restore a node may record again what it did in a former life, so each has its own name.
+		// Nothing repaired these logs after the node's last fault: a segment that cannot be read is
+		// skipped, and its records are missed if no other log has them.
+		some, _ := readLog(n.Name+" before, "+filepath.Base(dir), dir)
+		records = append(records, some...)
 	}
-	if len(files) == 0 {
-		return nil, fmt.Errorf("no segment in %s", n.AuditDir)
+	return records, err
+}
+
+// readLog returns the records of the segments that it can read, and an error for the others. In place
+// of a segment that the harness has damaged it reads the copy from before.
+func readLog(node, dir string) (records []check.Record, err error) {
+	segments, _ := filepath.Glob(filepath.Join(dir, "*.jsonl")) // the patterns are valid
+	intact, _ := filepath.Glob(filepath.Join(dir, "*.jsonl"+check.IntactSuffix))
+	if len(segments) == 0 {
+		err = fmt.Errorf("no segment in %s", dir)
 	}
-	for _, file := range files {
-		segment, err := os.ReadFile(file)
-		if err != nil {
-			return records, err
-		}
-		some, err := check.ParseLog(n.Name, segment)
-		if err != nil {
-			return records, fmt.Errorf("%s: %w", file, err)
+	read := func(node, file string) {
+		some, failed := readSegment(node, file)
+		if failed != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", file, failed))
+			return
 		}
 		records = append(records, some...)
 	}
-	return append(records, formerAudit(n)...), nil
-}
-
-// formerAudit reads what the predecessors of a replaced node have recorded; an operator keeps those logs. Once all nodes have been replaced, no
-// other log covers the time before. Segments that a fault has damaged are skipped; their records are missed if no other log has them.
-func formerAudit(n Node) (records []check.Record) {
-	files, _ := filepath.Glob(filepath.Join(n.AuditDir+".*", "*.jsonl")) // the pattern is valid
-	for _, file := range files {
-		segment, err := os.ReadFile(file)
-		if err != nil {
-			continue
-		}
-		// These records belong to a former life of the node: after a restore it may record again what it did before.
-		if some, err := check.ParseLog(n.Name+" before, "+filepath.Base(filepath.Dir(file)), segment); err == nil {
-			records = append(records, some...)
+	for _, file := range segments {
+		if !slices.Contains(intact, file+check.IntactSuffix) {
+			read(node, file)
 		}
 	}
-	return records
+	for _, file := range intact {
+		read(node+", before the damage", file) // the node may have recorded again what it lost
+	}
+	return records, err
+}
+
+func readSegment(node, file string) ([]check.Record, error) {
+	segment, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	return check.ParseLog(node, segment)
 }
 
 // verifyAudit runs the operator's verification. The node writes meanwhile, so a segment may end or begin between two reads: only a finding that
