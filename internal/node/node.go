@@ -82,8 +82,8 @@ type Node struct {
 	dismissed chan struct{}
 	// failed receives the first error after which the process must end.
 	failed chan error
-	// disturb is what the chaos harness has between the parts; in other builds it does nothing.
-	disturb disturbance
+	// inject is what the chaos harness has between the parts; in other builds it does nothing.
+	inject injector
 }
 
 // Open opens everything that a node is made of, in the order of the imports, and closes what it had opened if a part fails.
@@ -124,10 +124,10 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 			return nil, err // module may hold a nil pointer, which close must not see
 		}
 	}
-	if err := n.disturb.start(n); err != nil {
+	if err := n.inject.Start(n); err != nil {
 		return nil, err
 	}
-	n.module = hsm.Observe(n.disturb.module(module), hsmMetrics(n.metrics))
+	n.module = hsm.Observe(n.inject.Module(module), hsmMetrics(n.metrics))
 	n.hsm = &hsmWatch{module: n.module}
 	id, err := nodeID(cfg)
 	if err != nil {
@@ -137,7 +137,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 		return nil, err
 	}
 	machine, err := fsm.New(fsm.Options{
-		Sink: n.disturb.sink(n.sink), SyncSink: n.syncSink, OnEvent: n.event, Fatal: n.fatal, Logger: log,
+		Sink: n.inject.Sink(n.sink), SyncSink: n.syncSink, OnEvent: n.event, Fatal: n.fatal, Logger: log,
 	})
 	if err != nil {
 		return nil, err
@@ -152,7 +152,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 			return nil, err
 		}
 	}
-	n.disturb.cluster(&cc, machine)
+	n.inject.Cluster(&cc, machine)
 	if outside.Cluster != nil {
 		outside.Cluster(&cc)
 	}
@@ -279,7 +279,7 @@ func (n *Node) Ready(ctx context.Context) error {
 		return err
 	}
 	n.service.LogIn()
-	if n.disturb.votes() {
+	if n.inject.Votes() {
 		n.members.Ready()
 	}
 	st := n.cluster.State()

@@ -120,7 +120,7 @@ func (n *Node) openRegions() error {
 	n.regions = federation.New(n.service, n.cluster, n.members, n.wire, c)
 	tookOver, carried := syncMetrics(n.metrics)
 	n.engine = multiregion.New(multiregion.Config{
-		Cluster: n.cluster, Link: n.disturb.link(n.regions.Link()), Materials: n.service, Statements: n.service, Sessions: n.service, Logger: n.log,
+		Cluster: n.cluster, Link: n.inject.Link(n.regions.Link()), Materials: n.service, Statements: n.service, Sessions: n.service, Logger: n.log,
 		Ask: func(ctx context.Context, from string, question []byte) ([]byte, error) {
 			return n.server.AnswerRegion(ctx, from, question)
 		},

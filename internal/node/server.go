@@ -59,7 +59,7 @@ func (n *Node) OpenListener(l *config.Listener) (*Listener, error) {
 		return n.OpenAddress(*l, n.opsHandler())
 	}
 	if l.Serves == config.ServesXKS {
-		return n.OpenAddress(*l, n.disturb.handler(n.parting(n.proxy)))
+		return n.OpenAddress(*l, n.inject.Handler(n.parting(n.proxy)))
 	}
 	via, err := NewEndpoint(n.life, l, n.log)
 	if err != nil {
@@ -68,7 +68,7 @@ func (n *Node) OpenListener(l *config.Listener) (*Listener, error) {
 	if l.Console {
 		via.Console = n.console(nil, l.SignIns)
 	}
-	return n.OpenAddress(*l, n.disturb.handler(n.parting(n.server.HandlerVia(via))))
+	return n.OpenAddress(*l, n.inject.Handler(n.parting(n.server.HandlerVia(via))))
 }
 
 // awaitReady waits until the node is ready. A node of several waits as long as it takes: the others may be down, and it is needed when they

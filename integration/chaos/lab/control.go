@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Failpoint says what happens when a node of a chaos build passes a point; internal/node lists the points.
+// Failpoint says what happens when a node of a chaos build passes a point; package inject lists the points.
 type Failpoint struct {
 	Point  string  `json:"point"`
 	Do     string  `json:"do"` // kill, stop, sleep, hold, fail, repeat

@@ -2,20 +2,20 @@ package overlay
 
 import "github.com/trentkms/trent/integration/planted"
 
-// node is the package that puts a node together. Its edits are in files with the tag chaos.
-const node = "internal/node"
+// inject is the package that wraps the parts of a node in a build with the tag chaos.
+const inject = "integration/chaos/inject"
 
 // edits are the code of the planted faults. Each replacement stays on the lines of what it
 // replaces, so that stack traces name the lines of the source.
 var edits = []edit{
 	{pkg: switches, find: `const overlaid = false`, with: `const overlaid = true`},
-	{pkg: node, find: `err = json.Unmarshal(b, &d.settings)`, with: `$0; if err == nil { err = planted.Load(b) }`},
+	{pkg: inject, find: `err = json.Unmarshal(b, &d.settings)`, with: `$0; if err == nil { err = planted.Load(b) }`},
 
-	{bug: planted.DropAudit, pkg: node,
+	{bug: planted.DropAudit, pkg: inject,
 		find: `return f(index, record)`,
 		with: `if planted.Bug(planted.DropAudit) && planted.Every(8) { return nil }; $0`},
-	{bug: planted.AckBeforeSync, pkg: node, file: "node/latestorage.go",
-		find: `return &disturbedStorage{`,
+	{bug: planted.AckBeforeSync, pkg: inject, file: "inject/latestorage.go",
+		find: `return &faultyStorage{`,
 		with: `if planted.Bug(planted.AckBeforeSync) { s = newLateStorage(s) }; $0`},
 
 	{bug: planted.ImmortalAccessKey, pkg: "api",

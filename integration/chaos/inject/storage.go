@@ -1,6 +1,4 @@
-//go:build chaos
-
-package node
+package inject
 
 import (
 	"context"
@@ -10,14 +8,14 @@ import (
 	"github.com/trentkms/trent/cluster"
 )
 
-// disturbedStorage is the log store with failpoints.
-type disturbedStorage struct {
+// faultyStorage is the log store with failpoints.
+type faultyStorage struct {
 	cluster.Storage
 	points *failpoints
 }
 
 // around runs one write between its two points.
-func (s *disturbedStorage) around(point string, f func() error) error {
+func (s *faultyStorage) around(point string, f func() error) error {
 	if err := s.points.pass(context.Background(), point+".before"); err != nil {
 		return err
 	}
@@ -27,23 +25,23 @@ func (s *disturbedStorage) around(point string, f func() error) error {
 	return s.points.pass(context.Background(), point+".after")
 }
 
-func (s *disturbedStorage) StoreLogs(logs []*raft.Log) error {
+func (s *faultyStorage) StoreLogs(logs []*raft.Log) error {
 	return s.around("store", func() error { return s.Storage.StoreLogs(logs) })
 }
 
-func (s *disturbedStorage) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
+func (s *faultyStorage) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-func (s *disturbedStorage) DeleteRange(from, to uint64) error {
+func (s *faultyStorage) DeleteRange(from, to uint64) error {
 	if err := s.points.pass(context.Background(), "truncate.before"); err != nil {
 		return err
 	}
 	return s.Storage.DeleteRange(from, to)
 }
 
-func (s *disturbedStorage) Set(key, val []byte) error {
+func (s *faultyStorage) Set(key, val []byte) error {
 	return s.around("stable", func() error { return s.Storage.Set(key, val) })
 }
 
-func (s *disturbedStorage) SetUint64(key []byte, val uint64) error {
+func (s *faultyStorage) SetUint64(key []byte, val uint64) error {
 	return s.around("stable", func() error { return s.Storage.SetUint64(key, val) })
 }

@@ -1,6 +1,4 @@
-//go:build chaos
-
-package node
+package inject
 
 import (
 	"bufio"
@@ -15,7 +13,7 @@ import (
 	"github.com/trentkms/trent/region/multiregion/liar"
 )
 
-// A region that lies. The nodes of the other regions write their requests and answers to a file, from which the liar learns more than any
+// A Byzantine peer: a region that lies. The nodes of the other regions write their requests and answers to a file, from which the liar learns more than any
 // region could hear from others.
 
 // maxTapped bounds the size of the messages that are written, in bytes.
@@ -52,21 +50,21 @@ const (
 )
 
 // lie makes the node, while it leads its region, tell the others lies about everything that it learns, until its process ends.
-func (d *disturbance) lie(l link.Link, path string) {
+func (d *Injector) lie(l link.Link, path string) {
 	n := d.node
-	untrue := liar.New(n.cfg.Region, 1, func(message []byte) ([]byte, error) {
-		st := n.cluster.State()
+	untrue := liar.New(n.Region, 1, func(message []byte) ([]byte, error) {
+		st := n.Cluster().State()
 		if st.RegionKeys() == nil {
 			return nil, errors.New("the region has no signing key yet")
 		}
-		out, err := n.service.SignStatements(n.life, st, [][]byte{message})
+		out, err := n.Service().SignStatements(n.Context, st, [][]byte{message})
 		if err != nil {
 			return nil, err
 		}
 		return out[0], nil
 	})
 	f, err := os.Open(path)
-	for err != nil && n.life.Err() == nil {
+	for err != nil && n.Context.Err() == nil {
 		time.Sleep(liarWaits)
 		f, err = os.Open(path)
 	}
@@ -75,7 +73,7 @@ func (d *disturbance) lie(l link.Link, path string) {
 	}
 	defer func() { _ = f.Close() }()
 	var line []byte
-	for r := bufio.NewReader(f); n.life.Err() == nil; {
+	for r := bufio.NewReader(f); n.Context.Err() == nil; {
 		more, err := r.ReadBytes('\n')
 		line = append(line, more...)
 		if err == nil {
@@ -86,12 +84,12 @@ func (d *disturbance) lie(l link.Link, path string) {
 		if !errors.Is(err, io.EOF) {
 			return
 		}
-		if _, leads := n.cluster.Leading(); leads && n.cluster.State().Region() != nil {
-			untrue.Begin(n.cluster.State().Region().Incarnation())
+		if _, leads := n.Cluster().Leading(); leads && n.Cluster().State().Region() != nil {
+			untrue.Begin(n.Cluster().State().Region().Incarnation())
 			for range liesAtOnce {
 				for _, p := range l.Peers() {
 					if lie := untrue.Lie(); lie != nil {
-						ctx, cancel := context.WithTimeout(n.life, liarListen)
+						ctx, cancel := context.WithTimeout(n.Context, liarListen)
 						_, _ = l.Call(ctx, p.Region, lie)
 						cancel()
 					}

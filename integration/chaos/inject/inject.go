@@ -1,6 +1,7 @@
-//go:build chaos
-
-package node
+// Package inject puts failpoints between the parts of a node, and gives it a clock that can be set
+// wrong. Only a build with the tag chaos contains it. Such a build must never hold real keys:
+// whoever can open its socket can make it lie.
+package inject
 
 import (
 	"context"
@@ -22,16 +23,14 @@ import (
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/region"
 )
 
-// This build has failpoints and a clock that can be set wrong, for the chaos harness. It must never hold real keys: whoever
-// can open its socket can make it lie.
+// settingsEnv names the file with the node's settings. Without it no fault is injected.
+const settingsEnv = "TRENT_CHAOS"
 
-// chaosVariable names the file with the node's chaosSettings. Without it nothing is disturbed.
-const chaosVariable = "TRENT_CHAOS"
-
-// chaosSettings are read at start.
-type chaosSettings struct {
+// settings are read at start.
+type settings struct {
 	// Socket is the Unix socket on which failpoints are armed.
 	Socket string `json:"socket"`
 	// SnapshotEntries and SnapshotInterval make snapshots frequent.
@@ -52,18 +51,33 @@ type chaosSettings struct {
 	Failpoints []failpoint `json:"failpoints"`
 }
 
-type disturbance struct {
-	settings chaosSettings
+// Node is what an Injector needs of its node. Cluster and Service are set once Opened is closed.
+type Node struct {
+	Region  string
+	Context context.Context // ends with the node
+	Log     *slog.Logger
+	Opened  <-chan struct{}
+	Cluster func() *cluster.Node
+	Service func() *region.Service
+}
+
+// sinkFunc takes the audit record of a committed change.
+type sinkFunc = func(index uint64, record []byte) error
+
+// Injector wraps the parts of one node. Without settings it returns them unchanged.
+type Injector struct {
+	settings settings
 	active   bool
 	points   failpoints
 	offset   atomic.Int64 // of the clock, nanoseconds
 	interval time.Duration
-	node     *Node
+	node     Node
 }
 
-func (d *disturbance) start(n *Node) error {
+// Attach reads the settings and opens the socket on which failpoints are armed.
+func (d *Injector) Attach(n Node) error {
 	d.node = n
-	path := os.Getenv(chaosVariable)
+	path := os.Getenv(settingsEnv)
 	if path == "" {
 		return nil
 	}
@@ -72,7 +86,7 @@ func (d *disturbance) start(n *Node) error {
 		err = json.Unmarshal(b, &d.settings)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", chaosVariable, err)
+		return fmt.Errorf("%s: %w", settingsEnv, err)
 	}
 	d.active = true
 	for _, p := range d.settings.Failpoints {
@@ -92,11 +106,11 @@ func (d *disturbance) start(n *Node) error {
 		}
 		d.offset.Store(int64(o))
 	}
-	return d.listen(n.life, n.log)
+	return d.listen(n.Context, n.Log)
 }
 
 // listen serves the chaos socket.
-func (d *disturbance) listen(life context.Context, log *slog.Logger) error {
+func (d *Injector) listen(life context.Context, log *slog.Logger) error {
 	if d.settings.Socket == "" {
 		return nil
 	}
@@ -112,7 +126,7 @@ func (d *disturbance) listen(life context.Context, log *slog.Logger) error {
 	mux.HandleFunc("DELETE /failpoints", func(_ http.ResponseWriter, r *http.Request) { d.points.disarm(r.URL.Query().Get("point")) })
 	mux.HandleFunc("POST /clock", d.clockHTTP)
 	mux.HandleFunc("GET /state", d.stateHTTP)
-	srv := &http.Server{Handler: mux, ReadHeaderTimeout: headerTimeout}
+	srv := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	context.AfterFunc(life, func() { _ = srv.Close() })
 	go func() {
 		if err := srv.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
@@ -122,7 +136,7 @@ func (d *disturbance) listen(life context.Context, log *slog.Logger) error {
 	return nil
 }
 
-func (d *disturbance) armHTTP(w http.ResponseWriter, r *http.Request) {
+func (d *Injector) armHTTP(w http.ResponseWriter, r *http.Request) {
 	var p failpoint
 	err := json.NewDecoder(r.Body).Decode(&p)
 	if err == nil {
@@ -133,7 +147,7 @@ func (d *disturbance) armHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (d *disturbance) clockHTTP(w http.ResponseWriter, r *http.Request) {
+func (d *Injector) clockHTTP(w http.ResponseWriter, r *http.Request) {
 	o, err := time.ParseDuration(r.URL.Query().Get("offset"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -143,7 +157,7 @@ func (d *disturbance) clockHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // stateHTTP returns the node's position. The harness compares the digests of states at the same index, and counts hits.
-func (d *disturbance) stateHTTP(w http.ResponseWriter, r *http.Request) {
+func (d *Injector) stateHTTP(w http.ResponseWriter, r *http.Request) {
 	out := struct {
 		Index, Term uint64
 		Leader      bool
@@ -153,10 +167,10 @@ func (d *disturbance) stateHTTP(w http.ResponseWriter, r *http.Request) {
 		Hits        map[string]int
 	}{Hits: d.points.counts()}
 	select {
-	case <-d.node.opened:
-		st, c := d.node.cluster.State(), d.node.cluster.Status()
-		out.Index, out.Term, out.LeaderID, out.RegionTime = st.Index(), c.Term, c.LeaderID, d.node.cluster.Now()
-		_, out.Leader = d.node.cluster.Leading()
+	case <-d.node.Opened:
+		st, c := d.node.Cluster().State(), d.node.Cluster().Status()
+		out.Index, out.Term, out.LeaderID, out.RegionTime = st.Index(), c.Term, c.LeaderID, d.node.Cluster().Now()
+		_, out.Leader = d.node.Cluster().Leading()
 		if r.URL.Query().Has("hash") {
 			h := fsm.Hash(st)
 			out.Hash = hex.EncodeToString(h[:])
@@ -166,18 +180,21 @@ func (d *disturbance) stateHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(out)
 }
 
-func (d *disturbance) votes() bool { return !d.settings.NoVote }
+// Votes reports whether the node may ask for its vote.
+func (d *Injector) Votes() bool { return !d.settings.NoVote }
 
-func (d *disturbance) now() time.Time { return time.Now().Add(time.Duration(d.offset.Load())) }
+func (d *Injector) now() time.Time { return time.Now().Add(time.Duration(d.offset.Load())) }
 
-func (d *disturbance) module(m hsm.Module) hsm.Module {
+// Module adds failpoints to the HSM.
+func (d *Injector) Module(m hsm.Module) hsm.Module {
 	if !d.active {
 		return m
 	}
-	return &disturbedModule{Module: m, points: &d.points}
+	return &faultyModule{Module: m, points: &d.points}
 }
 
-func (d *disturbance) sink(f sinkFunc) sinkFunc {
+// Sink adds a failpoint before the audit records of changes.
+func (d *Injector) Sink(f sinkFunc) sinkFunc {
 	if !d.active {
 		return f
 	}
@@ -189,12 +206,13 @@ func (d *disturbance) sink(f sinkFunc) sinkFunc {
 	}
 }
 
-func (d *disturbance) cluster(cc *cluster.Config, machine *fsm.FSM) {
+// Cluster adds the clock, and failpoints in the state machine, the transport and the storage.
+func (d *Injector) Cluster(cc *cluster.Config, machine *fsm.FSM) {
 	if !d.active {
 		return
 	}
 	cc.Clock = d.now
-	cc.FSM = &disturbedMachine{machine, &d.points}
+	cc.FSM = &faultyMachine{machine, &d.points}
 	if open := cc.Transport; open != nil {
 		cc.Transport = func(id cluster.Identity) (raft.Transport, error) {
 			t, err := open(id)
@@ -205,7 +223,7 @@ func (d *disturbance) cluster(cc *cluster.Config, machine *fsm.FSM) {
 		}
 	}
 	cc.WrapStorage = func(s cluster.Storage) cluster.Storage {
-		return &disturbedStorage{s, &d.points}
+		return &faultyStorage{s, &d.points}
 	}
 	if d.settings.SnapshotEntries > 0 {
 		cc.SnapshotThreshold = d.settings.SnapshotEntries
@@ -221,7 +239,8 @@ func (d *disturbance) cluster(cc *cluster.Config, machine *fsm.FSM) {
 	}
 }
 
-func (d *disturbance) handler(h http.Handler) http.Handler {
+// Handler adds failpoints before a request and before its answer.
+func (d *Injector) Handler(h http.Handler) http.Handler {
 	if !d.active {
 		return h
 	}
@@ -255,21 +274,21 @@ func (w *lateWriter) WriteHeader(code int) { w.pass(); w.ResponseWriter.WriteHea
 func (w *lateWriter) Write(b []byte) (int, error) { w.pass(); return w.ResponseWriter.Write(b) }
 
 // Restore implements raft.FSM.
-func (m *disturbedMachine) Restore(r io.ReadCloser) error {
+func (m *faultyMachine) Restore(r io.ReadCloser) error {
 	if err := m.points.pass(context.Background(), "snapshot.restore"); err != nil {
 		return err
 	}
 	return m.FSM.Restore(r)
 }
 
-// disturbedMachine is the state machine with failpoints.
-type disturbedMachine struct {
+// faultyMachine is the state machine with failpoints.
+type faultyMachine struct {
 	*fsm.FSM
 	points *failpoints
 }
 
 // ApplyBatch implements raft.BatchingFSM.
-func (m *disturbedMachine) ApplyBatch(entries []*raft.Log) []any {
+func (m *faultyMachine) ApplyBatch(entries []*raft.Log) []any {
 	_ = m.points.pass(context.Background(), "apply.before")
 	out := m.FSM.ApplyBatch(entries)
 	_ = m.points.pass(context.Background(), "apply.after")
@@ -277,7 +296,7 @@ func (m *disturbedMachine) ApplyBatch(entries []*raft.Log) []any {
 }
 
 // Snapshot implements raft.FSM.
-func (m *disturbedMachine) Snapshot() (raft.FSMSnapshot, error) {
+func (m *faultyMachine) Snapshot() (raft.FSMSnapshot, error) {
 	if err := m.points.pass(context.Background(), "snapshot.persist"); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,4 @@
-//go:build chaos
-
-package node
+package inject
 
 import (
 	"context"
@@ -110,7 +108,8 @@ func (l *repeatingLink) Call(ctx context.Context, region string, request []byte)
 	return l.Link.Call(ctx, region, request)
 }
 
-func (d *disturbance) link(l link.Link) link.Link {
+// Link adds faults to the messages for other regions.
+func (d *Injector) Link(l link.Link) link.Link {
 	if !d.active {
 		return l
 	}

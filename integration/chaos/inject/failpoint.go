@@ -1,6 +1,4 @@
-//go:build chaos
-
-package node
+package inject
 
 import (
 	"context"
