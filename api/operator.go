@@ -14,12 +14,13 @@ import (
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/sigv4"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )
 
 // OperatorPrefix begins the paths of the operator API on a listener; what follows is the path of OperatorAPI.Handler.
-const OperatorPrefix = "/trent"
+const OperatorPrefix = operator.PathPrefix
 
 // operatorService is the service in the scope of signatures for the operator API, and the prefix of its actions.
 const operatorService = "trent"
@@ -31,6 +32,8 @@ const operatorSource = "trent.amazonaws.com"
 type OperatorAPI struct {
 	Handler http.Handler
 	// Act is the act that a request is for, nil if there is nothing at its path.
+	//
+	// Deprecated: leave it nil, and the table of the operator API decides.
 	Act func(*http.Request) *acts.Act
 	// TrustRoot makes the root user of the operator's account count as a named operator.
 	TrustRoot bool
@@ -49,8 +52,8 @@ type operatorDoor struct {
 type operatorExchange struct {
 	exchange
 	api  *OperatorAPI
-	act  *acts.Act // nil if there is nothing at the path
-	path string    // below OperatorPrefix
+	op   *operator.Operation // nil if there is nothing at the path
+	path string              // below OperatorPrefix
 }
 
 // ServeHTTP implements http.Handler.
@@ -101,8 +104,8 @@ func (x *operatorExchange) run(ctx context.Context) (err error) {
 	u := *x.r.URL
 	u.Path, u.RawPath = x.path, ""
 	q.URL = &u
-	if x.act = x.api.Act(&q); x.act != nil && x.act.Reach != acts.Socket {
-		x.target = x.act.Action
+	if x.op = x.api.find(&q); x.op != nil && x.op.Level != operator.Socket {
+		x.target = x.op.Action
 	}
 	if err := x.begin(ctx, (*edge)(&x.exchange)); err != nil {
 		return err
@@ -135,7 +138,7 @@ func (x *operatorExchange) writeRecord(ctx context.Context) error {
 // record writes the record of a call, with its error if there is one.
 func (x *operatorExchange) record(ctx context.Context, code, message string) error {
 	r := x.common()
-	r.EventSource, r.ReadOnly, r.ErrorCode, r.ErrorMessage = operatorSource, x.act.ReadOnly(), code, message
+	r.EventSource, r.ReadOnly, r.ErrorCode, r.ErrorMessage = operatorSource, x.op.ReadOnly(), code, message
 	r.RequestParameters = append(append(audit.AppendString([]byte(`{"method":`), x.r.Method), `,"path":`...), append(audit.AppendString(nil, x.path), '}')...)
 	return x.srv.audit.Append(ctx, r.AppendJSON(nil))
 }

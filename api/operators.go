@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/trentkms/trent/api/acts"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )
@@ -37,8 +37,8 @@ func (x *operatorExchange) authenticate(ctx context.Context) error {
 // authorize decides on the act. Policies decide first, so that a refusal reveals nothing to callers without permission. Acts that no
 // policy can allow need a named operator, who needs no policies.
 func (x *operatorExchange) authorize() error {
-	s, caller, permission := x.srv.service, x.call.Caller, acts.Prefix+x.target
-	beyond := x.act.Beyond(&acts.Request{Path: x.path, Body: x.body, State: x.call.State})
+	s, caller, permission := x.srv.service, x.call.Caller, operator.ActionPrefix+x.target
+	beyond := x.op.NeedsNamed(x.path, x.body, x.call.State)
 	if caller.Kind == region.PrincipalOperator {
 		if beyond && x.sig.Presigned { // anyone who has seen such a request could repeat it for days
 			return fault.Denied("%s is not allowed to a presigned request: sign it in the header Authorization.", permission)

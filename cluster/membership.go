@@ -11,19 +11,20 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 )
 
 // Errors of membership changes.
 var (
 	// ErrRemoved: the id was taken out of the group before. It must not come back: a node that has it now does not know
 	// what the old node promised.
-	ErrRemoved = errors.New("cluster: a node of this id was removed from the group; move its data directory aside, keep it, and join as a new node")
+	ErrRemoved = errkind.Conflict.New("cluster: a node of this id was removed from the group; move its data directory aside, keep it, and join as a new node")
 	// ErrMember: the id belongs to the group already, under another address.
-	ErrMember = errors.New("cluster: a node of this id belongs to the group already")
+	ErrMember = errkind.Conflict.New("cluster: a node of this id belongs to the group already")
 	// ErrQuorum: the change would leave a group without a reachable majority.
-	ErrQuorum = errors.New("cluster: the change would leave the group without a majority of reachable voters; bring the other nodes back first")
+	ErrQuorum = errkind.Conflict.New("cluster: the change would leave the group without a majority of reachable voters; bring the other nodes back first")
 	// ErrNoSuchMember: the id is not in the configuration.
-	ErrNoSuchMember = errors.New("cluster: no node of this id is in the group")
+	ErrNoSuchMember = errkind.NotFound.New("cluster: no node of this id is in the group")
 	// ErrCopy: another process runs as the same node, on the data directory of which this one's is a copy.
 	ErrCopy = errors.New("cluster: this data directory is a copy of that of a node that runs; stop this one, move its directory aside, keep it, and join as a new node")
 	// ErrBehind: the node has not caught up with the log.

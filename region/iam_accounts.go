@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/region/arn"
 )
 
@@ -29,8 +30,8 @@ type NewAccount struct {
 
 // ErrAccountID reports an id that no account can have, ErrAccountExists an account that exists already.
 var (
-	ErrAccountID     = errors.New("the id of an account has 12 digits")
-	ErrAccountExists = errors.New("the account exists already; 'trent operator recover root-credentials' gives it new root credentials")
+	ErrAccountID     = errkind.Invalid.New("the id of an account has 12 digits")
+	ErrAccountExists = errkind.Conflict.New("the account exists already; 'trent operator recover root-credentials' gives it new root credentials")
 )
 
 // Accounts lists the accounts of the region, ordered by id.

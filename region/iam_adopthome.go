@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 )
 
 // HomeChange is what adopting or leaving a home means.
@@ -23,7 +24,7 @@ type HomeChange struct {
 func (h *HomeChange) OnlyTold() bool { return h != nil && h.DryRun }
 
 // ErrVanish reports that adopting a home would remove identities.
-var ErrVanish = errors.New("identities of this region that the home does not have would be removed; look with --dry-run, and say --replace if that is meant")
+var ErrVanish = errkind.Conflict.New("identities of this region that the home does not have would be removed; look with --dry-run, and say --replace if that is meant")
 
 // ShareIdentities allows a federated region to follow this one, or withdraws that.
 func (s *Service) ShareIdentities(ctx context.Context, name string, allow bool) error {

@@ -2,7 +2,6 @@ package region
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/region/policy"
 )
 
@@ -26,9 +26,9 @@ type Guardrail struct {
 // ErrNoAccount reports an account that the region does not have, ErrGuardrail a guard rail that cannot be set or removed, ErrNoGuardrail one that the
 // account does not have.
 var (
-	ErrNoAccount   = errors.New("the region does not have the account")
-	ErrGuardrail   = errors.New("the guard rails were not changed")
-	ErrNoGuardrail = errors.New("the account has no guard rail of this name")
+	ErrNoAccount   = errkind.NotFound.New("the region does not have the account")
+	ErrGuardrail   = errkind.Invalid.New("the guard rails were not changed")
+	ErrNoGuardrail = errkind.NotFound.New("the account has no guard rail of this name")
 )
 
 var guardrailName = regexp.MustCompile(`^[\w+=,.@-]{1,128}$`)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/link"
 )
@@ -103,4 +104,4 @@ func (s *Service) UnknownRegion(name string) error {
 }
 
 // ErrUnknownRegion reports a region that this one does not know.
-var ErrUnknownRegion = errors.New("the region is not known here; see trent operator regions")
+var ErrUnknownRegion = errkind.NotFound.New("the region is not known here; see trent operator regions")

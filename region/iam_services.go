@@ -3,12 +3,12 @@ package region
 import (
 	"context"
 	"errors"
-	"fmt"
 	"regexp"
 	"strings"
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 )
 
 var serviceNamePattern = regexp.MustCompile(`^[a-z][a-z0-9]*([.-][a-z0-9]+)*$`)
@@ -33,9 +33,9 @@ type ServiceAccessKey struct {
 // ErrServiceName reports a name that no service can have, ErrNoService one that is not registered, ErrServiceKeys a service with as many
 // access keys as it can have.
 var (
-	ErrServiceName = errors.New("the name of a service is made of lower-case letters and digits, in parts joined by '.' or '-', at most 64 bytes, and does not end with the region")
-	ErrNoService   = errors.New("no service of this name is registered")
-	ErrServiceKeys = fmt.Errorf("the service has %d access keys already; delete it, or one of them, first", fsm.MaxAccessKeys)
+	ErrServiceName = errkind.Invalid.New("the name of a service is made of lower-case letters and digits, in parts joined by '.' or '-', at most 64 bytes, and does not end with the region")
+	ErrNoService   = errkind.NotFound.New("no service of this name is registered")
+	ErrServiceKeys = errkind.Conflict.New("the service has %d access keys already; delete it, or one of them, first", fsm.MaxAccessKeys)
 )
 
 // RegisterService gives a service an access key of its own, its first or a second one to change over to.

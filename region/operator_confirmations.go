@@ -2,12 +2,12 @@ package region
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 )
 
 // WaitingAct is an act that waits for a second operator.
@@ -25,9 +25,9 @@ type WaitingAct struct {
 
 // Errors about confirmations.
 var (
-	ErrWaits     = errors.New("the act waits for a second operator")
-	ErrNoSuchAct = errors.New("no such act waits for a second operator")
-	ErrSecond    = errors.New("only a named operator confirms, over the operator API, who has not asked for the act himself")
+	ErrWaits     = errkind.Conflict.New("the act waits for a second operator")
+	ErrNoSuchAct = errkind.NotFound.New("no such act waits for a second operator")
+	ErrSecond    = errkind.Forbidden.New("only a named operator confirms, over the operator API, who has not asked for the act himself")
 )
 
 // RequireConfirmations decides whether acts that cannot be undone wait for a second operator.

@@ -3,13 +3,13 @@ package region
 import (
 	"context"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/region/arn"
 )
 
@@ -33,9 +33,9 @@ type OperatorAccessKey struct {
 // ErrOperatorName reports a name that no named operator can have, ErrNoOperator one that nobody has, ErrOperatorKeys an operator with as many
 // access keys as he can have.
 var (
-	ErrOperatorName = errors.New("the name of an operator is made of 1 to 64 letters, digits and any of _+=,.@-")
-	ErrNoOperator   = errors.New("there is no named operator with this name and access key")
-	ErrOperatorKeys = fmt.Errorf("the operator has %d access keys already; remove one of them first", fsm.MaxAccessKeys)
+	ErrOperatorName = errkind.Invalid.New("the name of an operator is made of 1 to 64 letters, digits and any of _+=,.@-")
+	ErrNoOperator   = errkind.NotFound.New("there is no named operator with this name and access key")
+	ErrOperatorKeys = errkind.Conflict.New("the operator has %d access keys already; remove one of them first", fsm.MaxAccessKeys)
 )
 
 var operatorName = regexp.MustCompile(`^[\w+=,.@-]{1,64}$`)

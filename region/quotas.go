@@ -2,7 +2,6 @@ package region
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 )
 
 // ResourceQuota is one quota on what an account or a key can have.
@@ -40,7 +40,7 @@ var resourceQuotas = []quotaRow{
 }
 
 // ErrQuota reports a quota that cannot be set, or not to this value.
-var ErrQuota = errors.New("the quota cannot be set")
+var ErrQuota = errkind.Invalid.New("the quota cannot be set")
 
 // ResourceQuotas lists the resource quotas in force: those of an account, or those of accounts that have none of their own for "".
 func (s *Service) ResourceQuotas(ctx context.Context, account string) ([]ResourceQuota, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/envelope"
 	"github.com/trentkms/trent/region/policy"
@@ -23,9 +24,9 @@ import (
 
 // Mistakes in what an operator asks of served stores.
 var (
-	ErrNoServed     = errors.New("no served store, or no key or credential of it, has this name")
-	ErrServedExists = errors.New("it is there already")
-	ErrServedWish   = errors.New("that cannot be served")
+	ErrNoServed     = errkind.NotFound.New("no served store, or no key or credential of it, has this name")
+	ErrServedExists = errkind.Conflict.New("it is there already")
+	ErrServedWish   = errkind.Invalid.New("that cannot be served")
 )
 
 var (

@@ -1,13 +1,13 @@
 package iam
 
 import (
-	"github.com/trentkms/trent/api/acts"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region/policy"
 )
 
 // withinPolicies corrects the result for an action of the operator API that no policy can allow.
 func withinPolicies(r EvaluationResult) EvaluationResult {
-	if !acts.Denied(r.EvalActionName) {
+	if !operator.NoPolicyAllows(r.EvalActionName) {
 		return r
 	}
 	if r.EvalDecision == policy.Allowed.String() {

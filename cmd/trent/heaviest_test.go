@@ -19,11 +19,11 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api"
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/api/iam"
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/api/sts"
 	"github.com/trentkms/trent/internal/cli/clitest"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region/work"
 )
 
@@ -59,7 +59,9 @@ func TestHeaviestRequests(t *testing.T) {
 	for _, table := range tables {
 		for _, name := range table.names {
 			in, ok := table.inputs[name]
-			if !ok {
+			if !ok && strings.HasPrefix(name, "GET ") { // a read of the operator API needs no input
+				in = sends("")
+			} else if !ok {
 				t.Errorf("%s %s has no input here: add the most expensive one that it takes", table.service, name)
 				continue
 			}
@@ -155,7 +157,7 @@ func (l *heavyLab) measure(service, name string, in *heavy) {
 	operation := name
 	switch service {
 	case "trent":
-		who, operation = l.operator, acts.Prefix+acts.Of(name).Action
+		who, operation = l.operator, operator.ActionPrefix+remoteAction(name)
 		path = strings.ReplaceAll(name, "{name}", strings.Repeat("n", 200))
 		path = strings.ReplaceAll(path, "{id}", strings.Repeat("n", 200))
 		if strings.HasPrefix(name, http.MethodGet) {

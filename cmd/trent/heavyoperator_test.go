@@ -1,20 +1,25 @@
 package main
 
 import (
+	"slices"
 	"strings"
 
-	"github.com/trentkms/trent/api/acts"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // remoteActs are the requests that can be sent to the operator API.
 func remoteActs() (patterns []string) {
-	for _, a := range acts.All() {
-		if a.Reach != acts.Socket {
+	for _, a := range operator.All() {
+		if a.Level != operator.Socket {
 			patterns = append(patterns, a.Pattern)
 		}
 	}
 	return patterns
+}
+
+func remoteAction(pattern string) string {
+	all := operator.All()
+	return all[slices.IndexFunc(all, func(o *operator.Operation) bool { return o.Pattern == pattern })].Action
 }
 
 func sends(body string) heavy { return heavy{body: func(*heavyLab) string { return body }} }
@@ -29,7 +34,6 @@ const alone = "no cluster block"
 // heavyOperator are the requests to the operator API: a body, or the query of a GET. What needs other nodes or regions is refused on a node that
 // has none.
 var heavyOperator = map[string]heavy{
-	"GET /v1/served-stores":                       sends(""),
 	"POST /v1/served-stores":                      sends(`{"name":"aws"}`),
 	"DELETE /v1/served-stores/{name}":             refusedFor("no served store", ""),
 	"POST /v1/served-stores/{name}/credentials":   refusedFor("no served store", ""),
@@ -41,23 +45,16 @@ var heavyOperator = map[string]heavy{
 	"DELETE /v1/served-stores/{name}/block":       refusedFor("no served store", ""),
 
 	"GET /v1/status":                  sends("?digest=1"),
-	"GET /v1/client":                  sends(""),
-	"GET /v1/members":                 sends(""),
-	"GET /v1/nodes":                   sends(""),
 	"DELETE /v1/members/{id}":         refusedFor("error", ""),
 	"POST /v1/join-tokens":            refusedFor(alone, "{}"),
 	"POST /v1/step-down":              refusedFor("error", ""),
 	"POST /v1/snapshot":               {body: func(*heavyLab) string { return "" }, whole: true},
-	"GET /v1/accounts":                sends(""),
 	"POST /v1/accounts":               sends(`{"id":"444455556666"}` + strings.Repeat(" ", 1_000_000)),
 	"GET /v1/guardrails/{account}":    refusedFor("does not have the account", ""),
 	"PUT /v1/guardrails/{account}":    refusedFor("does not have the account", heaviestGuardrail()),
 	"DELETE /v1/guardrails/{account}": refusedFor("does not have the account", ""),
-	"GET /v1/services":                sends(""),
 	"POST /v1/services":               sends(`{"name":"ssm"}`),
 	"DELETE /v1/services/{name}":      refusedFor("error", ""),
-	"GET /v1/operators":               sends(""),
-	"GET /v1/quotas":                  sends(""),
 	"PUT /v1/quotas":                  sends(`{"name":"Aliases per KMS key","value":50}`),
 	"GET /v1/audit":                   sends("?limit=1000&principal=nobody"),
 	"GET /v1/audit/tail":              sends("?begin=oldest"),
@@ -76,27 +73,23 @@ var heavyOperator = map[string]heavy{
 	"POST /v1/regions/{name}/share":   refusedFor(alone, ""),
 	"DELETE /v1/regions/{name}/share": refusedFor(alone, ""),
 	"POST /v1/domain-key/rotation":    sends("{}"),
-	"GET /v1/domain-key/rotation":     sends(""),
-	"GET /v1/recovery-keys":           sends(""),
-	"GET /v1/confirmations":           sends(""),
 	"GET /v1/audit/uses":              refusedFor("error", ""),
 	"PUT /v1/confirmations":           refusedFor("error", `{"required":true}`),
 	"POST /v1/confirmations/{id}":     refusedFor("error", ""),
 	"DELETE /v1/confirmations/{id}":   refusedFor("error", ""),
 	"POST /v1/recovery-keys":          refusedFor("error", `"`+strings.Repeat("A", 100_000)+`"`),
 	"DELETE /v1/recovery-keys/{name}": refusedFor("error", ""),
-	"GET /v1/debug":                   sends(""),
 }
 
 // servedPolicyBody is the longest policy of a served store.
 func servedPolicyBody() string {
 	pattern := strings.Repeat("*a", 25)
 	patterns := strings.TrimSuffix(strings.Repeat(`"`+pattern+`",`, 500), ",")
-	return jsonOf(node.ServedPolicyWish{Policy: `{"Statement":[{"Effect":"Allow","awsPrincipalArn":[` + patterns + `]}]}`})
+	return jsonOf(operator.ServedPolicyRequest{Policy: `{"Statement":[{"Effect":"Allow","awsPrincipalArn":[` + patterns + `]}]}`})
 }
 
 // heaviestGuardrail is a guard rail of the largest size, full of wildcards.
 func heaviestGuardrail() string {
 	actions := strings.TrimSuffix(strings.Repeat(`"kms:*a*?",`, 900), ",")
-	return jsonOf(node.GuardrailWish{Name: "large", Document: `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":[` + actions + `],"Resource":"*"}}`})
+	return jsonOf(operator.PutGuardrailRequest{Name: "large", Document: `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":[` + actions + `],"Resource":"*"}}`})
 }

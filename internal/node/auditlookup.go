@@ -7,14 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/cloudtrail"
+	"github.com/trentkms/trent/internal/errkind"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // Calls by which nodes read each other's audit logs.
@@ -32,7 +31,6 @@ const (
 	accountBudget = 16 << 20
 	// auditTimeout bounds one question to a node.
 	auditTimeout = 20 * time.Second
-	maxLookup    = 1000
 )
 
 // auditAsk is a question to one node.
@@ -66,7 +64,7 @@ func (n *Node) serveAudit() {
 		if err := json.Unmarshal(payload, &ask); err != nil {
 			return nil, err
 		}
-		ask.Filter.Limit = min(max(ask.Filter.Limit, 1), maxLookup)
+		ask.Filter.Limit = min(max(ask.Filter.Limit, 1), operator.MaxRecords)
 		if b := ask.Filter.Budget; b <= 0 || b > auditBudget { // nodes of earlier releases send none
 			ask.Filter.Budget = auditBudget
 		}
@@ -111,22 +109,9 @@ func recordsOf(entries []audit.Entry) []auditRecord {
 	return records
 }
 
-// FoundRecords is the answer of GET /v1/audit.
-type FoundRecords struct {
-	Records []json.RawMessage `json:"records"`
-	// Next is the cursor to continue with, "" if nothing is left.
-	Next string `json:"next,omitempty"`
-	// Silent are the nodes that did not answer, with the reason. Records that only they have are missing.
-	Silent map[string]string `json:"silent,omitempty"`
-}
-
-// lookupEvents finds records for operators.
-func (n *Node) lookupEvents(ctx context.Context, r *http.Request) (any, error) {
-	f, err := filterOf(r.URL.Query())
-	if err != nil {
-		return nil, err
-	}
-	f.Cursor, f.Budget = r.URL.Query().Get("cursor"), auditBudget
+// LookupEvents finds records for operators.
+func (n backend) LookupEvents(ctx context.Context, f audit.Filter) (operator.FoundRecords, error) {
+	f.Budget = auditBudget
 	return n.findRecords(ctx, f)
 }
 
@@ -140,10 +125,10 @@ func (n *Node) findOwn(ctx context.Context, f audit.Filter) ([]json.RawMessage, 
 	return found.Records, found.Next, err
 }
 
-var errCursor = errors.New("the cursor does not come from an earlier answer")
+var errCursor = errkind.Invalid.New("the cursor does not come from an earlier answer")
 
 // findRecords finds records in the logs of all nodes, newest first, each once. Its cursor contains those of the nodes.
-func (n *Node) findRecords(ctx context.Context, f audit.Filter) (FoundRecords, error) {
+func (n *Node) findRecords(ctx context.Context, f audit.Filter) (operator.FoundRecords, error) {
 	cursors := map[string]string{}
 	if f.Cursor != "" {
 		b, err := base64.RawURLEncoding.DecodeString(f.Cursor)
@@ -151,7 +136,7 @@ func (n *Node) findRecords(ctx context.Context, f audit.Filter) (FoundRecords, e
 			err = json.Unmarshal(b, &cursors)
 		}
 		if err != nil {
-			return FoundRecords{}, fmt.Errorf("%w: %w", errCursor, err)
+			return operator.FoundRecords{}, fmt.Errorf("%w: %w", errCursor, err)
 		}
 	}
 	ids := n.members.Nodes()
@@ -164,7 +149,7 @@ func (n *Node) findRecords(ctx context.Context, f audit.Filter) (FoundRecords, e
 		}
 	}
 	answers, silent := askNodes[auditPage](ctx, n, auditTimeout, methodAuditSearch, asks)
-	out := FoundRecords{Records: []json.RawMessage{}, Silent: silent}
+	out := operator.FoundRecords{Records: []json.RawMessage{}, Silent: silent}
 	var from []string
 	var pages []audit.Page
 	for _, id := range ids {
@@ -194,32 +179,11 @@ func (n *Node) findRecords(ctx context.Context, f audit.Filter) (FoundRecords, e
 	if left {
 		b, err := json.Marshal(cursors)
 		if err != nil {
-			return FoundRecords{}, err
+			return operator.FoundRecords{}, err
 		}
 		out.Next = base64.RawURLEncoding.EncodeToString(b)
 	}
 	return out, nil
-}
-
-// filterOf parses the filter of a query.
-func filterOf(q url.Values) (f audit.Filter, err error) {
-	f = audit.Filter{
-		Key: q.Get("key"), EventName: q.Get("event"), EventSource: q.Get("source"), EventID: q.Get("event-id"), Principal: q.Get("principal"),
-		UserName: q.Get("user"), AccessKeyID: q.Get("access-key-id"), AccountID: q.Get("account"), ErrorCode: q.Get("error"), Limit: 50,
-	}
-	for name, to := range map[string]*time.Time{"from": &f.From, "to": &f.To} {
-		if s := q.Get(name); s != "" {
-			if *to, err = time.Parse(time.RFC3339, s); err != nil {
-				return f, fmt.Errorf("%s: %q is not a time such as 2026-01-31T12:00:00Z", name, s)
-			}
-		}
-	}
-	if s := q.Get("limit"); s != "" {
-		if f.Limit, err = strconv.Atoi(s); err != nil || f.Limit < 1 || f.Limit > maxLookup {
-			return f, fmt.Errorf("limit: %q is not a number from 1 to %d", s, maxLookup)
-		}
-	}
-	return f, nil
 }
 
 const (
@@ -230,15 +194,13 @@ const (
 	tailMemory = 65_536
 )
 
-// tailEvents sends the records of all nodes as they are written, one per line, each once, until the reader leaves or the node stops.
-func (n *Node) tailEvents(w http.ResponseWriter, r *http.Request) {
-	f, err := filterOf(r.URL.Query())
-	n.noteAdmin(r, nil, err)
-	if err != nil {
-		w.WriteHeader(http.StatusBadRequest)
-		_ = json.NewEncoder(w).Encode(AdminError{err.Error()})
-		return
-	}
+// TailEvents sends the records of all nodes as they are written, one per line, each once, until the
+// reader leaves or the node stops.
+func (n backend) TailEvents(f audit.Filter, fromOldest bool) operator.Stream {
+	return func(w http.ResponseWriter, r *http.Request) { n.tail(w, r, f, fromOldest) }
+}
+
+func (n *Node) tail(w http.ResponseWriter, r *http.Request, f audit.Filter, fromOldest bool) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(n.serving, cancel)()
@@ -248,7 +210,7 @@ func (n *Node) tailEvents(w http.ResponseWriter, r *http.Request) {
 	_ = out.SetWriteDeadline(time.Now().Add(tailWrite))
 	_ = out.Flush()
 	t := &auditTail{node: n, filter: f, at: make(map[string]string), seen: make(map[string]bool)}
-	if r.URL.Query().Get("begin") != "oldest" {
+	if !fromOldest {
 		for _, id := range n.members.Nodes() {
 			t.at[id] = audit.CursorEnd
 		}
@@ -311,11 +273,4 @@ func (t *auditTail) remember(id string) {
 		delete(t.seen, t.order[0])
 		t.order = t.order[1:]
 	}
-}
-
-// routeAudit adds the admin API's part about the audit log.
-func (n *Node) routeAudit(mux adminMux) {
-	mux.handle(acts.LookupEvents, n.admin(n.lookupEvents))
-	mux.handle(acts.TailEvents, n.tailEvents)
-	mux.handle(acts.ListKeyUses, n.admin(n.keyUses))
 }

@@ -3,12 +3,11 @@ package node
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"net/http"
 	"slices"
 	"time"
 
 	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // methodAuditUses is the call by which a node reports who used a key, according to its log.
@@ -18,13 +17,6 @@ const methodAuditUses = "audit-uses"
 type usesAsk struct {
 	Key      string
 	From, To time.Time
-}
-
-// KeyUses is the answer of GET /v1/audit/uses.
-type KeyUses struct {
-	Uses []audit.Use `json:"uses"`
-	// Silent are the nodes that did not answer, with the reason. Uses that only they have recorded are missing.
-	Silent map[string]string `json:"silent,omitempty"`
 }
 
 func (n *Node) serveUses() {
@@ -37,23 +29,16 @@ func (n *Node) serveUses() {
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(uses[:min(len(uses), maxLookup)])
+		return json.Marshal(uses[:min(len(uses), operator.MaxRecords)])
 	})
 }
 
-// keyUses returns who used a key, from the logs of all nodes, latest use first.
-func (n *Node) keyUses(ctx context.Context, r *http.Request) (any, error) {
-	f, err := filterOf(r.URL.Query())
-	if err == nil && f.Key == "" {
-		err = errors.New("key: give the id or ARN of a key")
-	}
-	if err != nil {
-		return nil, err
-	}
-	answers, silent := askNodes[[]audit.Use](ctx, n, auditTimeout, methodAuditUses, toAll(n, usesAsk{f.Key, f.From, f.To}))
+// KeyUses returns who used a key, from the logs of all nodes, latest use first.
+func (n backend) KeyUses(ctx context.Context, f audit.Filter) operator.KeyUses {
+	answers, silent := askNodes[[]audit.Use](ctx, n.Node, auditTimeout, methodAuditUses, toAll(n.Node, usesAsk{f.Key, f.From, f.To}))
 	var all []audit.Use
 	for _, uses := range answers {
 		all = append(all, uses...)
 	}
-	return KeyUses{slices.Concat([]audit.Use{}, audit.MergeUses(all, true)), silent}, nil
+	return operator.KeyUses{Uses: slices.Concat([]audit.Use{}, audit.MergeUses(all, true)), Silent: silent}
 }

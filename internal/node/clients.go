@@ -1,59 +1,21 @@
 package node
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/internal/operator"
 )
 
-// ClientSettings is what a client of the region needs, apart from credentials.
-type ClientSettings struct {
-	Region   string `json:"region"`
-	Endpoint string `json:"endpoint"`
-	// CA are the certificates to trust, PEM. It is empty if systems trust the endpoint's certificate already, or if there is none.
-	CA string `json:"ca,omitempty"`
-	// Issuer is the issuer of the endpoint's certificate, if the node does not have the certificate to trust.
-	Issuer string `json:"issuer,omitempty"`
-}
-
-// ClientCredentials are the answer of POST /v1/client/credentials.
-type ClientCredentials struct {
-	AccessKeyID     string    `json:"accessKeyId"`
-	SecretAccessKey string    `json:"secretAccessKey"`
-	SessionToken    string    `json:"sessionToken"`
-	Expiration      time.Time `json:"expiration"`
-}
-
-// CredentialsWish is the body of that request. Without an account it means the operator's.
-type CredentialsWish struct {
-	Account string `json:"account,omitempty"`
-}
-
-// routeClients adds the admin API's part about clients.
-func (n *Node) routeClients(mux adminMux) {
-	mux.handle(acts.GetClientSettings, n.admin(func(context.Context, *http.Request) (any, error) { return n.clientSettings() }))
-	mux.handle(acts.CreateClientCredentials, n.admin(taking(func(ctx context.Context, wish CredentialsWish) (any, error) {
-		c, err := n.service.OperatorSession(ctx, wish.Account)
-		if err != nil {
-			return nil, err
-		}
-		return ClientCredentials{c.AccessKeyID, string(c.SecretAccessKey.Bytes()), c.SessionToken, c.Expiration}, nil
-	})))
-}
-
-// clientSettings describes the node's first API listener that is not a private endpoint, or else its first API listener.
-func (n *Node) clientSettings() (*ClientSettings, error) {
+// ClientSettings describes the node's first API listener that is not a private endpoint, or else its first API listener.
+func (n backend) ClientSettings() (*operator.ClientSettings, error) {
 	i := slices.IndexFunc(n.cfg.Listeners, func(l config.Listener) bool { return l.Serves == config.ServesAPI && l.EndpointID == "" })
 	if i < 0 {
 		i = slices.IndexFunc(n.cfg.Listeners, func(l config.Listener) bool { return l.Serves == config.ServesAPI })
@@ -67,7 +29,7 @@ func (n *Node) clientSettings() (*ClientSettings, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &ClientSettings{Region: n.cfg.Region}
+	s := &operator.ClientSettings{Region: n.cfg.Region}
 	scheme, names := "http", clientNames(n.cfg, l)
 	n.certificates.each(func(name string, c *certificate) {
 		if name != l.Name {

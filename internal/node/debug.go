@@ -12,18 +12,14 @@ import (
 	"time"
 
 	"github.com/prometheus/common/expfmt"
+
+	"github.com/trentkms/trent/internal/operator"
 )
 
-// DebugPart is one file of a debug bundle.
-type DebugPart struct {
-	Name string `json:"name"`
-	Data []byte `json:"data"`
-}
-
-// debugParts collects what helps to diagnose a fault from a distance: the condition of the node, but none of its data. It contains no names
+// DebugParts collects what helps to diagnose a fault from a distance: the condition of the node, but none of its data. It contains no names
 // of keys, accounts or principals.
-func (n *Node) debugParts(ctx context.Context) (parts []DebugPart, err error) {
-	add := func(name string, data []byte) { parts = append(parts, DebugPart{name, data}) }
+func (n backend) DebugParts(ctx context.Context) (parts []operator.DebugPart, err error) {
+	add := func(name string, data []byte) { parts = append(parts, operator.DebugPart{Name: name, Data: data}) }
 	asJSON := func(name string, v any) {
 		b, e := json.MarshalIndent(v, "", "  ")
 		err = errors.Join(err, e)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // What tests that run whole nodes can access.
@@ -35,7 +36,7 @@ func (n *Node) DeliverFrom(receiver string, p audit.Position) error {
 }
 
 // LookAhead sends a target its notices, as if it were another time and the nodes had these facts.
-func (n *Node) LookAhead(ctx context.Context, c config.Events, nodes *AllFacts, now time.Time) error {
+func (n *Node) LookAhead(ctx context.Context, c config.Events, nodes *operator.AllFacts, now time.Time) error {
 	return n.noticeSender(&eventSender{cfg: c, log: n.log}).look(ctx, n.cluster.State(), nodes, now.UnixMilli())
 }
 

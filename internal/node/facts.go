@@ -10,77 +10,28 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // methodNodeFacts is the call by which a node describes its condition.
 const methodNodeFacts = "node-facts"
 
-// Facts describe a node's condition, beyond what Raft knows.
-type Facts struct {
-	ID        string    `json:"id"`
-	Version   string    `json:"version"`
-	StartedAt time.Time `json:"startedAt"`
-	// Health has for each part of the node "ok" or what is wrong.
-	Health map[string]string `json:"health"`
-	HSM    HSMFacts          `json:"hsm"`
-	Disks  []DiskFacts       `json:"disks"`
-	// Snapshots is nil if the node saves none by itself.
-	Snapshots *SnapshotFacts `json:"snapshots,omitempty"`
-	// CertificateUntil is when the first certificate of a listener expires.
-	CertificateUntil time.Time `json:"certificateUntil,omitzero"`
-	// CertificateRenews says that this certificate comes from the region's authority and renews by itself.
-	CertificateRenews bool `json:"certificateRenews,omitempty"`
-	// Served and External count the requests of served key stores, by name, and of the proxies of custom key stores, by id.
-	Served   map[string]*StoreFacts `json:"served,omitempty"`
-	External map[string]*StoreFacts `json:"external,omitempty"`
-}
-
-// HSMFacts describe a node's HSM.
-type HSMFacts struct {
-	Kind         string `json:"kind"`
-	Manufacturer string `json:"manufacturer,omitempty"`
-	Model        string `json:"model,omitempty"`
-	Firmware     string `json:"firmware,omitempty"`
-	Label        string `json:"label,omitempty"`
-}
-
-// DiskFacts describe the free space of a disk.
-type DiskFacts struct {
-	For  string `json:"for"` // what is kept on it
-	Free int64  `json:"freeBytes"`
-	Low  bool   `json:"low"`
-}
-
-// SnapshotFacts describe the snapshots that a node saves by itself.
-type SnapshotFacts struct {
-	SavedAt time.Time `json:"savedAt,omitzero"` // of the last good one
-	Every   float64   `json:"everySeconds"`
-}
-
-// StoreFacts counts requests since the start of the node.
-type StoreFacts struct {
-	Requests         uint64    `json:"requests"`
-	Failed           uint64    `json:"failed"`
-	Seconds          float64   `json:"seconds"` // total duration
-	CertificateUntil time.Time `json:"certificateUntil,omitzero"`
-}
-
 // facts describes this node.
-func (n *Node) facts(ctx context.Context) (*Facts, error) {
+func (n *Node) facts(ctx context.Context) (*operator.Facts, error) {
 	st, log, info := n.cluster.Status(), n.audit.Status(), n.module.Info()
-	f := &Facts{
+	f := &operator.Facts{
 		ID: st.NodeID, Version: Version, StartedAt: n.started.UTC(), Health: make(map[string]string),
-		HSM: HSMFacts{info.Kind, info.Manufacturer, info.Model, info.Firmware, info.Label},
-		Disks: []DiskFacts{
-			{"the region's state", int64(st.DiskFree), st.DiskLow},
-			{"the audit log", log.Free, log.Level != audit.Green},
+		HSM: operator.HSMFacts{Kind: info.Kind, Manufacturer: info.Manufacturer, Model: info.Model, Firmware: info.Firmware, Label: info.Label},
+		Disks: []operator.DiskFacts{
+			{For: "the region's state", Free: int64(st.DiskFree), Low: st.DiskLow},
+			{For: "the audit log", Free: log.Free, Low: log.Level != audit.Green},
 		},
 	}
 	for _, c := range n.checks(ctx) {
 		f.Health[c.name] = word(c.err)
 	}
 	if b := n.cfg.Backup; b != nil {
-		f.Snapshots = &SnapshotFacts{Every: b.Interval.Seconds()}
+		f.Snapshots = &operator.SnapshotFacts{Every: b.Interval.Seconds()}
 		if at := n.saved.Load(); at > 0 {
 			f.Snapshots.SavedAt = time.Unix(at, 0).UTC()
 		}
@@ -89,7 +40,7 @@ func (n *Node) facts(ctx context.Context) (*Facts, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.read(families)
+	readStores(f, families)
 	n.certificates.each(func(_ string, c *certificate) {
 		if until := c.expires().UTC(); f.CertificateUntil.IsZero() || until.Before(f.CertificateUntil) {
 			f.CertificateUntil, f.CertificateRenews = until, c.issue != nil
@@ -98,12 +49,12 @@ func (n *Node) facts(ctx context.Context) (*Facts, error) {
 	return f, nil
 }
 
-// read takes from the node's metrics the counts of key stores, which are available nowhere else.
-func (f *Facts) read(families []*dto.MetricFamily) {
-	f.Served, f.External = make(map[string]*StoreFacts), make(map[string]*StoreFacts)
-	of := func(all map[string]*StoreFacts, id string) *StoreFacts {
+// readStores takes from the node's metrics the counts of key stores, which are available nowhere else.
+func readStores(f *operator.Facts, families []*dto.MetricFamily) {
+	f.Served, f.External = make(map[string]*operator.StoreFacts), make(map[string]*operator.StoreFacts)
+	of := func(all map[string]*operator.StoreFacts, id string) *operator.StoreFacts {
 		if all[id] == nil {
-			all[id] = &StoreFacts{}
+			all[id] = &operator.StoreFacts{}
 		}
 		return all[id]
 	}
@@ -116,11 +67,11 @@ func (f *Facts) read(families []*dto.MetricFamily) {
 			served, external := label["store"], label["custom_key_store_id"]
 			switch name := family.GetName(); {
 			case name == "trent_served_requests_total" && served != "":
-				of(f.Served, served).count(m, label["result"] == "OK")
+				countRequests(of(f.Served, served), m, label["result"] == "OK")
 			case name == "trent_served_request_duration_seconds" && served != "":
 				of(f.Served, served).Seconds += m.GetHistogram().GetSampleSum()
 			case name == "trent_kms_xks_proxy_requests_total":
-				of(f.External, external).count(m, label["error_type"] == "N/A")
+				countRequests(of(f.External, external), m, label["error_type"] == "N/A")
 			case name == "trent_kms_xks_proxy_latency_seconds":
 				of(f.External, external).Seconds += m.GetHistogram().GetSampleSum()
 			case name == "trent_kms_xks_proxy_certificate_expiry_timestamp_seconds":
@@ -133,19 +84,12 @@ func (f *Facts) read(families []*dto.MetricFamily) {
 // timeOf returns the time in a gauge of seconds since 1970.
 func timeOf(m *dto.Metric) time.Time { return time.Unix(int64(m.GetGauge().GetValue()), 0).UTC() }
 
-func (s *StoreFacts) count(m *dto.Metric, good bool) {
+func countRequests(s *operator.StoreFacts, m *dto.Metric, good bool) {
 	count := uint64(m.GetCounter().GetValue())
 	s.Requests += count
 	if !good {
 		s.Failed += count
 	}
-}
-
-// AllFacts is the answer of GET /v1/nodes.
-type AllFacts struct {
-	Nodes []*Facts `json:"nodes"`
-	// Silent are the nodes that did not answer, with the reason.
-	Silent map[string]string `json:"silent,omitempty"`
 }
 
 // serveFacts lets the other nodes ask for this one's facts.
@@ -162,13 +106,13 @@ func (n *Node) serveFacts() {
 // factsTimeout bounds the question to one node.
 const factsTimeout = 5 * time.Second
 
-// allFacts asks every node of the region for its facts.
-func (n *Node) allFacts(ctx context.Context) *AllFacts {
-	answers, silent := askNodes[Facts](ctx, n, factsTimeout, methodNodeFacts, toAll(n, struct{}{}))
-	out := &AllFacts{Nodes: []*Facts{}, Silent: silent}
+// AllFacts asks every node of the region for its facts.
+func (n backend) AllFacts(ctx context.Context) *operator.AllFacts {
+	answers, silent := askNodes[operator.Facts](ctx, n.Node, factsTimeout, methodNodeFacts, toAll(n.Node, struct{}{}))
+	out := &operator.AllFacts{Nodes: []*operator.Facts{}, Silent: silent}
 	for _, f := range answers {
 		out.Nodes = append(out.Nodes, &f)
 	}
-	slices.SortFunc(out.Nodes, func(a, b *Facts) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(out.Nodes, func(a, b *operator.Facts) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }

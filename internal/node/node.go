@@ -199,7 +199,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	n.server = api.NewServer(api.Config{
 		Service: n.service, Audit: n.audit, Logger: log, Metrics: m,
 		MaxInFlight: cfg.Limits.MaxInFlight, Timeout: cfg.Limits.Timeout,
-		Quotas: cfg.Limits.Quotas, Lessor: lessor{n.members}, Operator: n.OperatorAPI(),
+		Quotas: cfg.Limits.Quotas, Lessor: lessor{n.members}, Operator: &api.OperatorAPI{Handler: n.adminHandler(), TrustRoot: cfg.Dev},
 		Services: []*jsonapi.API{cloudtrail.API(n.findOwn)},
 		PassOn:   cfg.Dev || cfg.Federation != nil && cfg.Federation.OneEndpoint,
 	})

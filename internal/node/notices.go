@@ -16,6 +16,7 @@ import (
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // coming is something that a target is told about before it happens. It concerns a key, or the certificate that a detail names.
@@ -74,7 +75,7 @@ func (n *Node) comingToKeys(st *fsm.State, until int64) iter.Seq[coming] {
 }
 
 // comingToNode yields the expiry of the certificates that a node knows, except those that renew by themselves.
-func comingToNode(f *Facts) iter.Seq[coming] {
+func comingToNode(f *operator.Facts) iter.Seq[coming] {
 	return func(yield func(coming) bool) {
 		if !f.CertificateUntil.IsZero() && !f.CertificateRenews &&
 			!yield(coming{detailType: comingCertificate, at: f.CertificateUntil.UnixMilli(), named: [2]string{"node-id", f.ID}}) {
@@ -158,11 +159,11 @@ func (s *noticeSender) lookNow(ctx context.Context) error {
 		return err
 	}
 	st := s.node.cluster.State()
-	return s.look(ctx, st, s.node.allFacts(ctx), st.Now()-noticeMargin.Milliseconds())
+	return s.look(ctx, st, backend{s.node}.AllFacts(ctx), st.Now()-noticeMargin.Milliseconds())
 }
 
 // look sends the notices whose moment came after the previous look and before now. What a silent node knows waits until it answers.
-func (s *noticeSender) look(ctx context.Context, st *fsm.State, facts *AllFacts, now int64) error {
+func (s *noticeSender) look(ctx context.Context, st *fsm.State, facts *operator.AllFacts, now int64) error {
 	seen := make(map[string]int64)
 	if b, err := os.ReadFile(s.seen); err == nil {
 		if err := json.Unmarshal(b, &seen); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/node/nodetest"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // TestNotices: a target receives one notice for each of its days, only the last one if several have passed, and one notice for an unused
@@ -33,16 +34,16 @@ func TestNotices(t *testing.T) {
 		t.Fatal(res, err)
 	}
 	target := config.Events{Name: "t", File: filepath.Join(t.TempDir(), "events"), DaysBefore: []int{7, 30, 1}}
-	store := map[string]*node.StoreFacts{"cks-1": {CertificateUntil: in(300)}}
-	answers := &node.AllFacts{Nodes: []*node.Facts{
+	store := map[string]*operator.StoreFacts{"cks-1": {CertificateUntil: in(300)}}
+	answers := &operator.AllFacts{Nodes: []*operator.Facts{
 		{ID: "a", CertificateUntil: in(100), External: store}, {ID: "b", CertificateUntil: in(100), CertificateRenews: true, External: store},
 	}}
-	silent := &node.AllFacts{Nodes: answers.Nodes[1:], Silent: map[string]string{"a": "away"}}
+	silent := &operator.AllFacts{Nodes: answers.Nodes[1:], Silent: map[string]string{"a": "away"}}
 	const expiry, certificate = "KMS Imported Key Material Approaching Expiration", "Certificate Approaching Expiration"
 	var last node.KeyEvent
 	for _, c := range []struct {
 		day   float64
-		nodes *node.AllFacts
+		nodes *operator.AllFacts
 		want  []string
 	}{
 		{0, answers, nil}, {69.9, answers, nil}, {70.1, silent, []string{expiry}}, {70.2, answers, []string{certificate}}, {70.2, answers, nil},

@@ -8,30 +8,46 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 )
 
-// SealedKey is the body of POST /v1/snapshot/key: a snapshot's sealed file key. The answer is the file key, which opens the state in the
-// file but no key material in that state.
-type SealedKey struct {
-	Domain  string `json:"domain"` // domain key version inside the HSM
-	Binding []byte `json:"binding"`
-	Sealed  []byte `json:"sealed"`
-}
+// snapshotTimeout bounds the sending of a snapshot.
+const snapshotTimeout = 30 * time.Minute
 
-func (n *Node) adminSnapshotKey(ctx context.Context, r *http.Request) (any, error) {
-	var in SealedKey
-	if err := decodeAdmin(r, &in); err != nil {
+// Snapshot sends the region's state, encrypted. The data contains its own digest, so that the reader
+// detects an incomplete response.
+func (n backend) Snapshot(ctx context.Context) (operator.Stream, error) {
+	if err := n.Readable(ctx); err != nil {
 		return nil, err
 	}
-	return region.OpenBackupKey(ctx, n.module, in.Domain, in.Binding, in.Sealed)
+	// The record comes before the snapshot in the log, so that the audit log since then reaches back to it.
+	limit, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if err := n.service.RecordEvent(limit, region.OperatorEvent{Name: "SaveSnapshot"}); err != nil {
+		n.log.Warn("a snapshot was saved without an audit record", "error", err)
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), snapshotTimeout)
+		defer cancel()
+		w.Header().Set("Content-Type", "application/octet-stream")
+		if _, err := n.service.Backup(ctx, w, Version); err != nil {
+			n.log.Warn("a snapshot was sent only in part", "error", err)
+			panic(http.ErrAbortHandler)
+		}
+	}, nil
 }
 
-func SealedKeyOf(f *backup.File) (*SealedKey, error) {
-	in := &SealedKey{}
+func (n backend) OpenSnapshotKey(ctx context.Context, key operator.SealedKey) ([]byte, error) {
+	return region.OpenBackupKey(ctx, n.module, key.Domain, key.Binding, key.Sealed)
+}
+
+func SealedKeyOf(f *backup.File) (*operator.SealedKey, error) {
+	in := &operator.SealedKey{}
 	in.Binding, in.Sealed = f.SealedKey()
 	for _, d := range f.Header.DomainKeys {
 		if d.Version == f.Header.SealedUnder {

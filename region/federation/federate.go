@@ -11,6 +11,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/membership"
@@ -236,11 +237,11 @@ func (r *Regions) find(ctx context.Context, name string) (*fsm.OtherRegion, erro
 }
 
 // ErrHeld marks a refusal that the operator can lift; its message says how.
-var ErrHeld = errors.New("refused until the operator has done something")
+var ErrHeld = errkind.Conflict.New("refused until the operator has done something")
 
 type heldError struct{ error }
 
-func (heldError) Is(target error) bool { return target == ErrHeld }
+func (heldError) Unwrap() error { return ErrHeld }
 
 // Unfederate ends the federation with a region that no multi-Region key is shared with. The other side notices that it is
 // refused; its operator ends it there.

@@ -7,11 +7,12 @@ import (
 
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/region"
 )
 
 // ErrTimeRight says that region time is not ahead of the nodes' clocks, so that there is nothing to set back.
-var ErrTimeRight = errors.New("region time agrees with the clocks of a majority of the nodes: there is nothing to set back")
+var ErrTimeRight = errkind.Conflict.New("region time agrees with the clocks of a majority of the nodes: there is nothing to set back")
 
 // TimeChange says how region time is set back, or would be.
 type TimeChange struct {

@@ -7,6 +7,7 @@ package node
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/audit"
@@ -17,6 +18,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 )
 
@@ -33,45 +35,27 @@ var Version, Commit = node.Version, node.Commit
 
 // The types of release 0.2.0.
 type (
-	AccountWish       = node.AccountWish
-	AdminError        = node.AdminError
-	AllFacts          = node.AllFacts
+	AdminError        = operator.AdminError
+	AllFacts          = operator.AllFacts
 	Birth             = node.Birth
-	ClientCredentials = node.ClientCredentials
-	ClientSettings    = node.ClientSettings
-	ConfirmationRule  = node.ConfirmationRule
-	CredentialsWish   = node.CredentialsWish
-	DebugPart         = node.DebugPart
-	DiskFacts         = node.DiskFacts
-	Facts             = node.Facts
-	FoundRecords      = node.FoundRecords
-	GuardrailWish     = node.GuardrailWish
-	HSMFacts          = node.HSMFacts
-	JoinTokenGiven    = node.JoinTokenGiven
-	JoinTokenWish     = node.JoinTokenWish
-	KeyUses           = node.KeyUses
+	ClientCredentials = operator.ClientCredentials
+	ClientSettings    = operator.ClientSettings
+	ConfirmationRule  = operator.ConfirmationRule
+	DebugPart         = operator.DebugPart
+	DiskFacts         = operator.DiskFacts
+	Facts             = operator.Facts
+	FoundRecords      = operator.FoundRecords
+	HSMFacts          = operator.HSMFacts
+	KeyUses           = operator.KeyUses
 	Listener          = node.Listener
 	Node              = node.Node
-	OperatorWish      = node.OperatorWish
 	Outside           = node.Outside
-	QuotaWish         = node.QuotaWish
-	RegionAcceptWish  = node.RegionAcceptWish
-	RegionForgetWish  = node.RegionForgetWish
-	RegionHomeWish    = node.RegionHomeWish
-	RegionRenewWish   = node.RegionRenewWish
-	RegionTokenWish   = node.RegionTokenWish
-	RootGiven         = node.RootGiven
-	RootWish          = node.RootWish
-	SealedKey         = node.SealedKey
-	ServedPolicyWish  = node.ServedPolicyWish
-	ServedStoreWish   = node.ServedStoreWish
-	ServiceWish       = node.ServiceWish
-	ShownQuota        = node.ShownQuota
-	ShownQuotas       = node.ShownQuotas
-	SnapshotFacts     = node.SnapshotFacts
-	Status            = node.Status
-	StoreFacts        = node.StoreFacts
-	TimeWish          = node.TimeWish
+	SealedKey         = operator.SealedKey
+	ShownQuota        = operator.ShownQuota
+	ShownQuotas       = operator.ShownQuotas
+	SnapshotFacts     = operator.SnapshotFacts
+	Status            = operator.Status
+	StoreFacts        = operator.StoreFacts
 )
 
 // AuditVerifier forwards to the server.
@@ -144,3 +128,107 @@ func Revision() string { return node.Revision() }
 
 // SealedKeyOf forwards to the server.
 func SealedKeyOf(f *backup.File) (*SealedKey, error) { return node.SealedKeyOf(f) }
+
+// AccountWish is the body of POST /v1/accounts.
+type AccountWish struct {
+	ID string `json:"id"`
+}
+
+// CredentialsWish is the body of that request. Without an account it means the operator's.
+type CredentialsWish struct {
+	Account string `json:"account,omitempty"`
+}
+
+// GuardrailWish is the body of PUT /v1/guardrails/{account}.
+type GuardrailWish struct {
+	Name     string `json:"name"`
+	Document string `json:"document,omitempty"`
+}
+
+// JoinTokenGiven is the answer to it. The token is shown once.
+type JoinTokenGiven struct {
+	Token     string    `json:"token"`
+	ExpiresAt time.Time `json:"expiresAt"`
+}
+
+// JoinTokenWish is the body of POST /v1/join-tokens.
+type JoinTokenWish struct {
+	Life string `json:"life,omitempty"` // a duration such as 30m
+}
+
+// OperatorWish is the body of POST /v1/operators.
+type OperatorWish struct {
+	Name string `json:"name"`
+}
+
+// QuotaWish is the body of PUT /v1/quotas. Without an Account it applies to all accounts that have no such quota of their own. Without a
+// Value the account gets the region's quota again.
+type QuotaWish struct {
+	Name    string   `json:"name"`
+	Value   *float64 `json:"value"`
+	Account string   `json:"account,omitempty"`
+}
+
+// RegionAcceptWish is the body of POST /v1/regions/accept.
+type RegionAcceptWish struct {
+	Token  string `json:"token"`
+	DryRun bool   `json:"dryRun,omitempty"`
+}
+
+// RegionForgetWish is the body of POST /v1/regions/{name}/forget.
+type RegionForgetWish struct {
+	DryRun bool `json:"dryRun,omitempty"`
+	Force  bool `json:"force,omitempty"`
+}
+
+// RegionHomeWish is the body of POST /v1/regions/{name}/home.
+type RegionHomeWish struct {
+	DryRun  bool `json:"dryRun,omitempty"`
+	Replace bool `json:"replace,omitempty"`
+}
+
+// RegionRenewWish is the body of POST /v1/region/incarnation.
+type RegionRenewWish struct {
+	AtLeast uint64 `json:"atLeast,omitempty"`
+}
+
+// RegionTokenWish is the body of POST /v1/regions/tokens; the answer is a JoinTokenGiven.
+type RegionTokenWish struct {
+	Region string `json:"region"`
+	Life   string `json:"life,omitempty"` // a duration such as 30m
+}
+
+// RootGiven is the answer to it. The secret is shown once.
+type RootGiven struct {
+	Account         string   `json:"account"`
+	AccessKeyID     string   `json:"accessKeyId"`
+	SecretAccessKey string   `json:"secretAccessKey"`
+	Deleted         []string `json:"deleted,omitempty"`
+}
+
+// RootWish is the body of POST /v1/root-credentials.
+type RootWish struct {
+	Account   string `json:"account,omitempty"`   // the configuration's if empty
+	RevokeOld bool   `json:"revokeOld,omitempty"` // delete the root user's other access keys
+}
+
+// ServedPolicyWish is the body of PUT /v1/served-stores/{name}/policy.
+type ServedPolicyWish struct {
+	Policy string `json:"policy"`
+}
+
+// ServedStoreWish is the body of POST /v1/served-stores.
+type ServedStoreWish struct {
+	Name string `json:"name"`
+	Path string `json:"path,omitempty"`
+}
+
+// ServiceWish is the body of POST /v1/services.
+type ServiceWish struct {
+	Name string `json:"name"`
+}
+
+// TimeWish is the body of a request for acts.SetBackTime.
+type TimeWish struct {
+	DryRun bool `json:"dryRun,omitempty"`
+}

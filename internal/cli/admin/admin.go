@@ -11,15 +11,13 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // Flags are the flags of every command that talks to a running node.
@@ -55,23 +53,16 @@ func (f *Flags) path() (string, error) {
 	return cfg.AdminSocket, nil
 }
 
-// Open sends a request to the node, by method and path, and returns the answer if it succeeded. The caller must close it.
-func (f *Flags) Open(ctx context.Context, request string, body any) (io.ReadCloser, error) {
-	method, path, _ := strings.Cut(request, " ")
-	var send bytes.Buffer
-	if body != nil {
-		if err := json.NewEncoder(&send).Encode(body); err != nil {
-			return nil, err
-		}
-	}
+// Send implements operator.Transport.
+func (f *Flags) Send(ctx context.Context, method, path string, body []byte) (io.ReadCloser, error) {
 	if url := f.Remote(); url != "" {
-		return openRemote(ctx, url, method, path, send.Bytes())
+		return openRemote(ctx, url, method, path, body)
 	}
 	socket, err := f.path()
 	if err != nil {
 		return nil, err
 	}
-	r, err := http.NewRequestWithContext(ctx, method, "http://node"+path, &send)
+	r, err := http.NewRequestWithContext(ctx, method, "http://node"+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +82,7 @@ func adminAnswer(resp *http.Response) (io.ReadCloser, error) {
 		return resp.Body, nil
 	}
 	defer func() { _ = resp.Body.Close() }()
-	var failure node.AdminError
+	var failure operator.AdminError
 	if err := json.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(&failure); err != nil || failure.Error == "" {
 		return nil, fmt.Errorf("the node answered %s", resp.Status)
 	}
@@ -99,16 +90,6 @@ func adminAnswer(resp *http.Response) (io.ReadCloser, error) {
 		return nil, exit.Held(errors.New(failure.Error))
 	}
 	return nil, errors.New(failure.Error)
-}
-
-// Call sends a request and decodes the answer.
-func (f *Flags) Call(ctx context.Context, request string, body, out any) error {
-	from, err := f.Open(ctx, request, body)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = from.Close() }()
-	return json.NewDecoder(from).Decode(out)
 }
 
 // Print writes the answer as JSON, or as text for people.
@@ -119,15 +100,22 @@ func (f *Flags) Print(w io.Writer, v any, text func(io.Writer) error) error {
 	return text(w)
 }
 
-// Showing completes a command that requests something from the node and prints it, without changing anything.
-func Showing[T any](cmd *cobra.Command, act *acts.Act, text func(io.Writer, T) error) *cobra.Command {
-	var f Flags
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		var v T
-		if err := f.Call(cmd.Context(), act.Pattern, nil, &v); err != nil {
+// Command completes a command that is one call of the operator API. request makes the request from
+// the arguments; nil sends the zero value. text prints the response for people; with nil the command
+// prints nothing in any format.
+func Command[Request, Response any](cmd *cobra.Command, op operator.Row[Request, Response],
+	request func(args []string) Request, text func(io.Writer, Response) error) *cobra.Command {
+	f := Flags{Local: op.Level == operator.Socket}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var in Request
+		if request != nil {
+			in = request(args)
+		}
+		out, err := op.Call(cmd.Context(), &f, in)
+		if err != nil || text == nil {
 			return err
 		}
-		return f.Print(cmd.OutOrStdout(), v, func(w io.Writer) error { return text(w, v) })
+		return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error { return text(w, out) })
 	}
 	f.Add(cmd)
 	return cmd

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/internal/iamclient"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // EndpointEnv names the variable with the address of the operator API.
@@ -33,7 +33,7 @@ func openRemote(ctx context.Context, endpoint, method, path string, body []byte)
 	if err != nil {
 		return nil, err
 	}
-	r, err := http.NewRequestWithContext(ctx, method, endpoint+api.OperatorPrefix+path, bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, method, endpoint+operator.PathPrefix+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}

@@ -6,43 +6,38 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
-	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/terminal"
 )
 
 // auditFlags are the flags that select records.
 type auditFlags struct {
-	admin    admin.Flags
-	filter   audit.Filter
-	from, to string
+	admin admin.Flags
+	query operator.AuditQuery
 }
 
 func (f *auditFlags) add(cmd *cobra.Command) {
 	f.admin.Add(cmd)
 	_ = cmd.Flags().MarkHidden("format") // records are JSON, one per line
 	flags := cmd.Flags()
-	flags.StringVar(&f.filter.Key, "key", "", "key id or key ARN")
-	flags.StringVar(&f.filter.EventName, "event", "", "event name, such as Decrypt")
-	flags.StringVar(&f.filter.EventSource, "source", "", "event source, such as kms.amazonaws.com")
-	flags.StringVar(&f.filter.EventID, "event-id", "", "event id")
-	flags.StringVar(&f.filter.Principal, "principal", "", "ARN of the caller, or of the role behind a session")
-	flags.StringVar(&f.filter.UserName, "user", "", "user name, session name, or root")
-	flags.StringVar(&f.filter.AccessKeyID, "access-key-id", "", "access key id of the caller")
-	flags.StringVar(&f.filter.AccountID, "account", "", "account that the record belongs to")
-	flags.StringVar(&f.filter.ErrorCode, "error", "", "error code, such as AccessDenied")
-	flags.StringVar(&f.from, "from", "", "not before this time (2026-01-31T12:00:00Z)")
-	flags.StringVar(&f.to, "to", "", "before this time")
+	flags.StringVar(&f.query.Key, "key", "", "key id or key ARN")
+	flags.StringVar(&f.query.EventName, "event", "", "event name, such as Decrypt")
+	flags.StringVar(&f.query.EventSource, "source", "", "event source, such as kms.amazonaws.com")
+	flags.StringVar(&f.query.EventID, "event-id", "", "event id")
+	flags.StringVar(&f.query.Principal, "principal", "", "ARN of the caller, or of the role behind a session")
+	flags.StringVar(&f.query.UserName, "user", "", "user name, session name, or root")
+	flags.StringVar(&f.query.AccessKeyID, "access-key-id", "", "access key id of the caller")
+	flags.StringVar(&f.query.AccountID, "account", "", "account that the record belongs to")
+	flags.StringVar(&f.query.ErrorCode, "error", "", "error code, such as AccessDenied")
+	flags.StringVar(&f.query.From, "from", "", "not before this time (2026-01-31T12:00:00Z)")
+	flags.StringVar(&f.query.To, "to", "", "before this time")
 }
 
 func auditLookupCommand() *cobra.Command {
@@ -56,10 +51,10 @@ func auditLookupCommand() *cobra.Command {
 			if limit < 1 {
 				return exit.Usage(fmt.Errorf("--limit is %d; it is at least 1", limit))
 			}
-			for cursor := ""; ; {
-				var page node.FoundRecords
-				query := auditQuery(&f.filter, f.from, f.to, "cursor", cursor, "limit", strconv.Itoa(min(limit, 100)))
-				if err := f.admin.Call(cmd.Context(), acts.LookupEvents.Pattern+query, nil, &page); err != nil {
+			for {
+				f.query.Limit = strconv.Itoa(min(limit, 100))
+				page, err := operator.LookupEvents.Call(cmd.Context(), &f.admin, f.query)
+				if err != nil {
 					return err
 				}
 				for _, r := range page.Records {
@@ -73,7 +68,7 @@ func auditLookupCommand() *cobra.Command {
 				if limit -= len(page.Records); limit <= 0 || page.Next == "" {
 					return nil
 				}
-				cursor = page.Next
+				f.query.Cursor = page.Next
 			}
 		},
 	}
@@ -90,11 +85,10 @@ func auditTailCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "tail", Short: "Follow the records of all nodes as they are written, each once, one JSON record per line", Args: cli.Arguments(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			begin := ""
 			if oldest {
-				begin = "oldest"
+				f.query.Begin = "oldest"
 			}
-			from, err := f.admin.Open(cmd.Context(), acts.TailEvents.Pattern+auditQuery(&f.filter, f.from, f.to, "begin", begin), nil)
+			from, err := operator.TailEvents.Open(cmd.Context(), &f.admin, f.query)
 			if err != nil {
 				return err
 			}
@@ -109,24 +103,4 @@ func auditTailCommand() *cobra.Command {
 	f.add(cmd)
 	cmd.Flags().BoolVar(&oldest, "oldest", false, "begin with the oldest record instead of the next new one")
 	return cmd
-}
-
-// auditQuery encodes a filter as a query.
-func auditQuery(f *audit.Filter, from, to string, more ...string) string {
-	q := url.Values{}
-	set := func(name, value string) {
-		if value != "" {
-			q.Set(name, value)
-		}
-	}
-	for name, value := range map[string]string{
-		"key": f.Key, "event": f.EventName, "source": f.EventSource, "event-id": f.EventID, "principal": f.Principal, "user": f.UserName,
-		"access-key-id": f.AccessKeyID, "account": f.AccountID, "error": f.ErrorCode, "from": from, "to": to,
-	} {
-		set(name, value)
-	}
-	for i := 0; i < len(more); i += 2 {
-		set(more[i], more[i+1])
-	}
-	return strings.TrimSuffix("?"+q.Encode(), "?")
 }

@@ -7,11 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
-	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/terminal"
 )
 
@@ -21,8 +19,8 @@ func auditUsesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "uses KEY", Short: "Show who used a key, how often and when last, from the logs of all nodes", Args: cli.Arguments(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var out node.KeyUses
-			if err := f.Call(cmd.Context(), acts.ListKeyUses.Pattern+auditQuery(&audit.Filter{Key: args[0]}, from, to), nil, &out); err != nil {
+			out, err := operator.ListKeyUses.Call(cmd.Context(), &f, operator.AuditQuery{Key: args[0], From: from, To: to})
+			if err != nil {
 				return err
 			}
 			for id, why := range out.Silent {

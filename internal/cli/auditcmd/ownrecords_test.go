@@ -19,7 +19,7 @@ import (
 	"github.com/trentkms/trent/internal/cli/iamcmd"
 	"github.com/trentkms/trent/internal/cli/operatorcmd"
 	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // lookup calls CloudTrail's LookupEvents as the AWS CLI does.
@@ -142,7 +142,7 @@ func TestKeyUses(t *testing.T) {
 		}
 	}
 	out, err := s.Trent(s.ID, s.Secret, "audit", "uses", *made.KeyMetadata.KeyId, "--format", "json")
-	var got node.KeyUses
+	var got operator.KeyUses
 	if err != nil || json.Unmarshal([]byte(out), &got) != nil || len(got.Uses) != 2 {
 		t.Fatal(err, out)
 	}

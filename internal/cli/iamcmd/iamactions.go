@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/api/iam"
 	"github.com/trentkms/trent/api/sts"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region/policy"
 )
 
@@ -25,9 +25,9 @@ func knownActions() []string {
 	for _, op := range sts.API().Operations {
 		all = append(all, op.Permission())
 	}
-	for _, a := range acts.All() {
-		if a.Reach != acts.Socket {
-			all = append(all, acts.Prefix+a.Action)
+	for _, a := range operator.All() {
+		if a.Level != operator.Socket {
+			all = append(all, operator.ActionPrefix+a.Action)
 		}
 	}
 	slices.Sort(all)

@@ -3,15 +3,13 @@ package iamcmd
 import (
 	"fmt"
 	"io"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 )
 
@@ -23,31 +21,21 @@ func iamServiceCommand() *cobra.Command {
 }
 
 func serviceCreateCommand() *cobra.Command {
-	var f admin.Flags
-	cmd := &cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "create NAME", Short: "Register a service, or give it a second access key for a changeover; the secret is shown once",
 		Args: cli.Arguments(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var s region.RegisteredService
-			if err := f.Call(cmd.Context(), acts.CreateService.Pattern, node.ServiceWish{Name: args[0]}, &s); err != nil {
-				return err
-			}
-			return f.Print(cmd.OutOrStdout(), s, func(w io.Writer) error {
-				k := s.AccessKeys[0]
-				_, err := fmt.Fprintf(w, "%s is registered. Its access key is shown once:\n\n  AWS_ACCESS_KEY_ID=%s\n  AWS_SECRET_ACCESS_KEY=%s\n",
-					s.Principal, k.AccessKeyID, k.SecretAccessKey)
-				return err
-			})
-		},
-	}
-	f.Add(cmd)
-	return cmd
+	}, operator.CreateService, func(args []string) operator.NameRequest { return operator.NameRequest{Name: args[0]} }, func(w io.Writer, s *region.RegisteredService) error {
+		k := s.AccessKeys[0]
+		_, err := fmt.Fprintf(w, "%s is registered. Its access key is shown once:\n\n  AWS_ACCESS_KEY_ID=%s\n  AWS_SECRET_ACCESS_KEY=%s\n",
+			s.Principal, k.AccessKeyID, k.SecretAccessKey)
+		return err
+	})
 }
 
 func serviceListCommand() *cobra.Command {
-	return admin.Showing(&cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "list", Short: "List the registered services with their access keys", Args: cli.Arguments(cobra.NoArgs),
-	}, acts.ListServices, func(out io.Writer, all []region.RegisteredService) error {
+	}, operator.ListServices, nil, func(out io.Writer, all []region.RegisteredService) error {
 		t := cli.NewTable(out, "SERVICE\tPRINCIPAL\tACCESS KEYS")
 		for _, s := range all {
 			var keys []string
@@ -61,21 +49,12 @@ func serviceListCommand() *cobra.Command {
 }
 
 func serviceDeleteCommand() *cobra.Command {
-	var (
-		f  admin.Flags
-		id string
-	)
-	cmd := &cobra.Command{
+	var id string
+	cmd := admin.Command(&cobra.Command{
 		Use: "delete NAME", Short: "Delete a service, or one of its access keys, with immediate effect", Args: cli.Arguments(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			request := acts.DeleteService.For(args[0])
-			if id != "" {
-				request += "?access-key-id=" + url.QueryEscape(id)
-			}
-			return f.Call(cmd.Context(), request, nil, &struct{}{})
-		},
-	}
-	f.Add(cmd)
+	}, operator.DeleteService, func(args []string) operator.ByAccessKey {
+		return operator.ByAccessKey{Name: args[0], AccessKeyID: id}
+	}, nil)
 	cmd.Flags().StringVar(&id, "access-key-id", "", "delete only this access key")
 	return cmd
 }

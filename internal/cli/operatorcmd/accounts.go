@@ -7,10 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 )
 
@@ -19,29 +18,21 @@ func accountCommand() *cobra.Command {
 }
 
 func accountCreateCommand() *cobra.Command {
-	var f admin.Flags
-	cmd := &cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "create ID", Short: "Create an account; the credentials of its root user are shown once", Args: cli.Arguments(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var a region.NewAccount
-			if err := f.Call(cmd.Context(), acts.CreateAccount.Pattern, node.AccountWish{ID: args[0]}, &a); err != nil {
-				return err
-			}
-			return f.Print(cmd.OutOrStdout(), a, func(w io.Writer) error {
-				_, err := fmt.Fprintf(w, "Account %s was created. The credentials of its root user are shown once:\n\n  AWS_ACCESS_KEY_ID=%s\n  AWS_SECRET_ACCESS_KEY=%s\n",
-					a.ID, a.AccessKeyID, a.SecretAccessKey)
-				return err
-			})
-		},
-	}
-	f.Add(cmd)
-	return cmd
+	}, operator.CreateAccount, func(args []string) operator.AccountRequest {
+		return operator.AccountRequest{ID: args[0]}
+	}, func(w io.Writer, a *region.NewAccount) error {
+		_, err := fmt.Fprintf(w, "Account %s was created. The credentials of its root user are shown once:\n\n  AWS_ACCESS_KEY_ID=%s\n  AWS_SECRET_ACCESS_KEY=%s\n",
+			a.ID, a.AccessKeyID, a.SecretAccessKey)
+		return err
+	})
 }
 
 func accountListCommand() *cobra.Command {
-	return admin.Showing(&cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "list", Short: "List the accounts with the number of their customer managed keys", Args: cli.Arguments(cobra.NoArgs),
-	}, acts.ListAccounts, func(out io.Writer, all []region.AccountInfo) error {
+	}, operator.ListAccounts, nil, func(out io.Writer, all []region.AccountInfo) error {
 		t := cli.NewTable(out, "ACCOUNT\tKEYS\tCREATED\tOPERATOR")
 		for _, a := range all {
 			t.Row("%s\t%d\t%s\t%t", a.ID, a.Keys, a.CreatedAt.Format(time.RFC3339), a.Operator)

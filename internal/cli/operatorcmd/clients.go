@@ -11,14 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/clientenv"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/terminal"
 )
 
@@ -34,27 +33,27 @@ func envCommand() *cobra.Command {
 			"they are stored nowhere. They work for KMS and STS; IAM requires the root user's own access key, as in AWS.",
 		Example: `  eval "$(trent operator env --credentials)"` + "\n  aws kms create-key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s node.ClientSettings
 			if credentials && f.Remote() != "" {
 				return exit.Usage(errors.New("--credentials works over the node's socket only: leave out --endpoint, and unset " + admin.EndpointEnv))
 			}
-			if err := f.Call(cmd.Context(), acts.GetClientSettings.Pattern, nil, &s); err != nil {
+			s, err := operator.GetClientSettings.Call(cmd.Context(), &f, operator.None{})
+			if err != nil {
 				return err
 			}
-			if err := adjustSettings(&s, host, ca); err != nil {
+			if err := adjustSettings(s, host, ca); err != nil {
 				return exit.Usage(err)
 			}
-			var c *node.ClientCredentials
+			var c *operator.ClientCredentials
 			if credentials {
-				if err := f.Call(cmd.Context(), acts.CreateClientCredentials.Pattern, node.CredentialsWish{Account: account}, &c); err != nil {
+				if c, err = operator.CreateClientCredentials.Call(cmd.Context(), &f, operator.CredentialsRequest{Account: account}); err != nil {
 					return err
 				}
 			}
 			return f.Print(cmd.OutOrStdout(), struct {
-				node.ClientSettings
-				Credentials *node.ClientCredentials `json:"credentials,omitempty"`
-			}{s, c}, func(w io.Writer) error {
-				_, err := io.WriteString(w, settingsLines(&s, c))
+				operator.ClientSettings
+				Credentials *operator.ClientCredentials `json:"credentials,omitempty"`
+			}{*s, c}, func(w io.Writer) error {
+				_, err := io.WriteString(w, settingsLines(s, c))
 				return err
 			})
 		},
@@ -68,7 +67,7 @@ func envCommand() *cobra.Command {
 }
 
 // adjustSettings sets what the node cannot know.
-func adjustSettings(s *node.ClientSettings, host, ca string) error {
+func adjustSettings(s *operator.ClientSettings, host, ca string) error {
 	if host != "" {
 		scheme, rest, _ := strings.Cut(s.Endpoint, "://")
 		_, port, err := net.SplitHostPort(rest)
@@ -98,7 +97,7 @@ func adjustSettings(s *node.ClientSettings, host, ca string) error {
 }
 
 // settingsLines renders the settings for a shell. Certificates go into a file in the user's home, since SDKs want a path.
-func settingsLines(s *node.ClientSettings, c *node.ClientCredentials) string {
+func settingsLines(s *operator.ClientSettings, c *operator.ClientCredentials) string {
 	var b strings.Builder
 	_, rest, _ := strings.Cut(s.Endpoint, "://")
 	host, _, _ := net.SplitHostPort(rest)

@@ -13,7 +13,7 @@ import (
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // TestEnvOfARealNode: what operator env prints is all that a client needs, with a certificate of the region's own authority.
@@ -67,7 +67,7 @@ func TestEnvOfARealNode(t *testing.T) {
 		t.Errorf("a client with this environment is of account %q: %v", account, err)
 	}
 	var shown struct {
-		Credentials node.ClientCredentials `json:"credentials"`
+		Credentials operator.ClientCredentials `json:"credentials"`
 	}
 	if err := json.Unmarshal([]byte(run("--credentials", "--format", "json")), &shown); err != nil || !strings.HasPrefix(shown.Credentials.AccessKeyID, "ASIA") {
 		t.Errorf("as JSON: %v", err)

@@ -1,17 +1,15 @@
 package operatorcmd
 
 import (
-	"encoding/json"
 	"io"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region"
 )
@@ -26,23 +24,20 @@ func confirmationsCommand() *cobra.Command {
 }
 
 func confirmationsRequireCommand() *cobra.Command {
-	var f admin.Flags
 	var off bool
-	cmd := &cobra.Command{
+	cmd := admin.Command(&cobra.Command{
 		Use: "require", Short: "Make acts that cannot be undone wait for a second operator; this needs two named operators", Args: cli.Arguments(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.Call(cmd.Context(), acts.RequireConfirmations.Pattern, node.ConfirmationRule{Required: !off}, &struct{}{})
-		},
-	}
-	f.Add(cmd)
+	}, operator.RequireConfirmations, func([]string) operator.ConfirmationRule {
+		return operator.ConfirmationRule{Required: !off}
+	}, nil)
 	cmd.Flags().BoolVar(&off, "off", false, "end this rule; that too waits for a second operator")
 	return cmd
 }
 
 func confirmationsListCommand() *cobra.Command {
-	return admin.Showing(&cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "list", Short: "List the acts that wait for a second operator", Args: cli.Arguments(cobra.NoArgs),
-	}, acts.ListConfirmations, func(out io.Writer, all []region.WaitingAct) error {
+	}, operator.ListConfirmations, nil, func(out io.Writer, all []region.WaitingAct) error {
 		t := cli.NewTable(out, "ID\tACT\tREQUEST\tASKED FOR BY\tUNTIL")
 		for _, a := range all {
 			t.Row("%s\t%s\t%s %s\t%s\t%s", a.ID, a.Action, a.Path, strings.TrimSpace(a.Request), a.RequestedBy, a.Until.Format(time.RFC3339))
@@ -60,8 +55,8 @@ func confirmationsConfirmCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var out json.RawMessage
-			if err := f.Call(cmd.Context(), acts.ConfirmAct.For(id), nil, &out); err != nil {
+			out, err := operator.ConfirmAct.Call(cmd.Context(), &f, operator.ByID{ID: id})
+			if err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error { return terminal.Say(w, "done: %s\n", out) })
@@ -80,7 +75,7 @@ func confirmationsWithdrawCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return f.Call(cmd.Context(), acts.WithdrawAct.For(id), nil, &struct{}{})
+			return operator.WithdrawAct.Do(cmd.Context(), &f, operator.ByID{ID: id})
 		},
 	}
 	f.Add(cmd)

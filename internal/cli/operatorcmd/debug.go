@@ -14,12 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 func debugCommand() *cobra.Command {
@@ -33,8 +32,8 @@ func debugBundleCommand() *cobra.Command {
 		Long: "Collect what helps to diagnose a fault: status, members, health, metrics, goroutines, versions and the configuration without\n" +
 			"values that could be secret. The bundle contains no key, credential, policy or name of a key.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var parts []node.DebugPart
-			if err := f.Call(cmd.Context(), acts.GetDebugBundle.Pattern, nil, &parts); err != nil {
+			parts, err := operator.GetDebugBundle.Call(cmd.Context(), &f, operator.None{})
+			if err != nil {
 				return err
 			}
 			if f.Socket == "" && f.Remote() == "" {
@@ -46,7 +45,7 @@ func debugBundleCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				parts = append(parts, node.DebugPart{Name: "config.hcl", Data: redactConfig(text)})
+				parts = append(parts, operator.DebugPart{Name: "config.hcl", Data: redactConfig(text)})
 			}
 			if err := writeBundle(args[0], parts); err != nil {
 				return err
@@ -96,7 +95,7 @@ func redactConfig(text []byte) []byte {
 	return out.Bytes()
 }
 
-func writeBundle(path string, parts []node.DebugPart) error {
+func writeBundle(path string, parts []operator.DebugPart) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err

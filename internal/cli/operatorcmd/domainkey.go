@@ -13,13 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cluster/notify"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/hsm/recovery"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region/membership"
 )
 
@@ -63,8 +63,8 @@ func rotateCommand() *cobra.Command {
 }
 
 func rotate(cmd *cobra.Command, f *admin.Flags, in membership.RotationRequest, noWait bool) error {
-	var plan membership.RotationPlan
-	if err := f.Call(cmd.Context(), acts.RotateDomainKey.Pattern, in, &plan); err != nil {
+	plan, err := operator.RotateDomainKey.Call(cmd.Context(), f, in)
+	if err != nil {
 		return err
 	}
 	out := cmd.OutOrStdout()
@@ -103,8 +103,7 @@ const rotationPoll = 300 * time.Millisecond
 func awaitRotation(ctx context.Context, f *admin.Flags, progress io.Writer, to uint32) (*membership.RotationStatus, error) {
 	said := ""
 	for {
-		var st *membership.RotationStatus
-		err := f.Call(ctx, acts.GetDomainKeyRotation.Pattern, nil, &st)
+		st, err := operator.GetDomainKeyRotation.Call(ctx, f, operator.None{})
 		if err == nil && st != nil && (st.To > to || st.FinishedAt != (time.Time{})) {
 			return st, nil
 		}
@@ -299,8 +298,8 @@ func recoveryRegisterCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
-			var info membership.RecoveryKeyInfo
-			if err := f.Call(cmd.Context(), acts.RegisterRecoveryKey.Pattern, spki, &info); err != nil {
+			info, err := operator.RegisterRecoveryKey.Call(cmd.Context(), &f, spki)
+			if err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), info, func(w io.Writer) error {
@@ -314,9 +313,9 @@ func recoveryRegisterCommand() *cobra.Command {
 }
 
 func recoveryListCommand() *cobra.Command {
-	return admin.Showing(&cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "list", Short: "List the registered recovery keys", Args: cli.Arguments(cobra.NoArgs),
-	}, acts.ListRecoveryKeys, func(w io.Writer, all []membership.RecoveryKeyInfo) error {
+	}, operator.ListRecoveryKeys, nil, func(w io.Writer, all []membership.RecoveryKeyInfo) error {
 		for _, k := range all {
 			if _, err := fmt.Fprintf(w, "%s  since %s, versions %s\n", k.Name, k.CreatedAt.Format(time.RFC3339), listed(k.Versions)); err != nil {
 				return err
@@ -328,8 +327,8 @@ func recoveryListCommand() *cobra.Command {
 
 // removeRecoveryDry prints what removing a recovery key would do.
 func removeRecoveryDry(cmd *cobra.Command, f *admin.Flags, name string) error {
-	var all []membership.RecoveryKeyInfo
-	if err := f.Call(cmd.Context(), acts.ListRecoveryKeys.Pattern, nil, &all); err != nil {
+	all, err := operator.ListRecoveryKeys.Call(cmd.Context(), f, operator.None{})
+	if err != nil {
 		return err
 	}
 	at := slices.IndexFunc(all, func(k membership.RecoveryKeyInfo) bool { return k.Name == name })
@@ -355,7 +354,7 @@ func recoveryRemoveCommand() *cobra.Command {
 			if dryRun {
 				return removeRecoveryDry(cmd, &f, args[0])
 			}
-			return f.Call(cmd.Context(), acts.RemoveRecoveryKey.For(args[0]), nil, &struct{}{})
+			return operator.RemoveRecoveryKey.Do(cmd.Context(), &f, byName(args))
 		},
 	}
 	f.Add(cmd)

@@ -2,17 +2,15 @@ package operatorcmd
 
 import (
 	"io"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 )
 
@@ -26,15 +24,15 @@ func guardrailPutCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put ACCOUNT NAME [FILE]", Short: "Set a guard rail for an account, or replace the one with that name; FullAWSAccess needs no file", Args: cli.Arguments(cobra.RangeArgs(2, 3)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			wish := node.GuardrailWish{Name: args[1]}
+			in := operator.PutGuardrailRequest{Account: args[0], Name: args[1]}
 			if len(args) == 3 {
 				text, err := textfile.Read(args[2])
 				if err != nil {
 					return exit.Usage(err)
 				}
-				wish.Document = string(text)
+				in.Document = string(text)
 			}
-			return f.Call(cmd.Context(), acts.PutGuardrail.For(args[0]), wish, &struct{}{})
+			return operator.PutGuardrail.Do(cmd.Context(), &f, in)
 		},
 	}
 	f.Add(cmd)
@@ -42,39 +40,27 @@ func guardrailPutCommand() *cobra.Command {
 }
 
 func guardrailListCommand() *cobra.Command {
-	var f admin.Flags
-	cmd := &cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "list ACCOUNT", Short: "List the guard rails of an account; --format json shows the documents", Args: cli.Arguments(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var all []region.Guardrail
-			if err := f.Call(cmd.Context(), acts.ListGuardrails.For(args[0]), nil, &all); err != nil {
-				return err
+	}, operator.ListGuardrails, func(args []string) operator.ByAccount {
+		return operator.ByAccount{Account: args[0]}
+	}, func(w io.Writer, all []region.Guardrail) error {
+		t := cli.NewTable(w, "GUARD RAIL\tSET")
+		for _, g := range all {
+			set := "-"
+			if !g.UpdatedAt.IsZero() {
+				set = g.UpdatedAt.Format(time.RFC3339)
 			}
-			return f.Print(cmd.OutOrStdout(), all, func(w io.Writer) error {
-				t := cli.NewTable(w, "GUARD RAIL\tSET")
-				for _, g := range all {
-					set := "-"
-					if !g.UpdatedAt.IsZero() {
-						set = g.UpdatedAt.Format(time.RFC3339)
-					}
-					t.Row("%s\t%s", g.Name, set)
-				}
-				return t.Flush()
-			})
-		},
-	}
-	f.Add(cmd)
-	return cmd
+			t.Row("%s\t%s", g.Name, set)
+		}
+		return t.Flush()
+	})
 }
 
 func guardrailDeleteCommand() *cobra.Command {
-	var f admin.Flags
-	cmd := &cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "delete ACCOUNT NAME", Short: "Remove a guard rail from an account; the last one cannot be removed", Args: cli.Arguments(cobra.ExactArgs(2)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.Call(cmd.Context(), acts.DeleteGuardrail.For(args[0])+"?name="+url.QueryEscape(args[1]), nil, &struct{}{})
-		},
-	}
-	f.Add(cmd)
-	return cmd
+	}, operator.DeleteGuardrail, func(args []string) operator.DeleteGuardrailRequest {
+		return operator.DeleteGuardrailRequest{Account: args[0], Name: args[1]}
+	}, nil)
 }

@@ -7,12 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/region"
-	"github.com/trentkms/trent/region/membership"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 // minPrefix is how many characters of an id must be given, after the beginning that all ids of a kind share.
@@ -40,8 +38,8 @@ func idOf(given, kind, common string, ids []string) (string, error) {
 
 // memberID returns the id of a node, given a prefix of the id or the name of its machine.
 func memberID(ctx context.Context, f *admin.Flags, given string) (string, error) {
-	var all []membership.MemberInfo
-	if err := f.Call(ctx, acts.ListMembers.Pattern, nil, &all); err != nil {
+	all, err := operator.ListMembers.Call(ctx, f, operator.None{})
+	if err != nil {
 		return "", err
 	}
 	var ids, named []string
@@ -79,8 +77,8 @@ func nodeNames(address string) []string {
 
 // waitingAct returns the id of an act that waits for confirmation.
 func waitingAct(ctx context.Context, f *admin.Flags, given string) (string, error) {
-	var all []region.WaitingAct
-	if err := f.Call(ctx, acts.ListConfirmations.Pattern, nil, &all); err != nil {
+	all, err := operator.ListConfirmations.Call(ctx, f, operator.None{})
+	if err != nil {
 		return "", err
 	}
 	var ids []string

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region/membership"
 )
 
@@ -27,8 +27,8 @@ func joinTokenCommand() *cobra.Command {
 			if err := checkLife(life); err != nil {
 				return err
 			}
-			var given node.JoinTokenGiven
-			if err := f.Call(cmd.Context(), acts.CreateJoinToken.Pattern, node.JoinTokenWish{Life: life.String()}, &given); err != nil {
+			given, err := operator.CreateJoinToken.Call(cmd.Context(), &f, operator.JoinTokenRequest{TTL: life.String()})
+			if err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), given, func(w io.Writer) error {
@@ -52,9 +52,9 @@ func checkLife(life time.Duration) error {
 }
 
 func membersCommand() *cobra.Command {
-	return admin.Showing(&cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "members", Short: "List the nodes of the region as its leader sees them", Args: cli.Arguments(cobra.NoArgs),
-	}, acts.ListMembers, printMembers)
+	}, operator.ListMembers, nil, printMembers)
 }
 
 func printMembers(out io.Writer, all []membership.MemberInfo) error {
@@ -109,11 +109,11 @@ func removeCommand() *cobra.Command {
 			if done.Node, err = memberID(cmd.Context(), &f, args[0]); err != nil {
 				return err
 			}
-			request, text := acts.RemoveMember.For(done.Node), "Node %s was removed. "+node.RemovedHSM+".\n"
+			text := "Node %s was removed. " + node.RemovedHSM + ".\n"
 			if done.DryRun {
-				request, text = request+"?dry-run=1", "Node %s would be removed for good. Its HSM would still hold the domain key. Nothing was done.\n"
+				text = "Node %s would be removed for good. Its HSM would still hold the domain key. Nothing was done.\n"
 			}
-			if err := f.Call(cmd.Context(), request, nil, &struct{}{}); err != nil {
+			if err := operator.RemoveMember.Do(cmd.Context(), &f, operator.RemoveMemberRequest{ID: done.Node, DryRun: done.DryRun}); err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), done, func(w io.Writer) error {
@@ -128,40 +128,21 @@ func removeCommand() *cobra.Command {
 }
 
 func stepDownCommand() *cobra.Command {
-	var f admin.Flags
-	cmd := &cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "step-down", Short: "Make the leader hand leadership to another node", Args: cli.Arguments(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.Call(cmd.Context(), acts.StepDown.Pattern, nil, &struct{}{})
-		},
-	}
-	f.Add(cmd)
-	return cmd
+	}, operator.StepDown, nil, nil)
 }
 
 func statusCommand() *cobra.Command {
-	var f admin.Flags
 	var digest bool
-	cmd := &cobra.Command{
+	cmd := admin.Command(&cobra.Command{
 		Use: "status", Short: "Show the condition of the node on this machine", Args: cli.Arguments(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s node.Status
-			request := acts.GetStatus.Pattern
-			if digest {
-				request += "?digest=1"
-			}
-			if err := f.Call(cmd.Context(), request, nil, &s); err != nil {
-				return err
-			}
-			return f.Print(cmd.OutOrStdout(), s, func(w io.Writer) error { return printStatus(w, &s) })
-		},
-	}
-	f.Add(cmd)
+	}, operator.GetStatus, func([]string) operator.StatusRequest { return operator.StatusRequest{Digest: digest} }, func(w io.Writer, s operator.Status) error { return printStatus(w, &s) })
 	cmd.Flags().BoolVar(&digest, "digest", false, "add the digest of the state, which is the same on all nodes that have applied the same index")
 	return cmd
 }
 
-func printStatus(w io.Writer, s *node.Status) error {
+func printStatus(w io.Writer, s *operator.Status) error {
 	until, vote := "none", "no vote yet"
 	if s.Voter {
 		vote = "has a vote"

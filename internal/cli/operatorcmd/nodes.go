@@ -9,16 +9,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 func nodesCommand() *cobra.Command {
-	return admin.Showing(&cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "nodes", Short: "Show the condition of each node: version, HSM, disks, snapshots, certificates", Args: cli.Arguments(cobra.NoArgs),
-	}, acts.ListNodes, func(out io.Writer, all node.AllFacts) error {
+	}, operator.ListNodes, nil, func(out io.Writer, all *operator.AllFacts) error {
 		t := cli.NewTable(out, "NODE\tVERSION\tHEALTH\tHSM\tFREE SPACE\tSNAPSHOT\tCERTIFICATE UNTIL")
 		for _, f := range all.Nodes {
 			t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s", f.ID, f.Version, trouble(f), strings.TrimSpace(f.HSM.Kind+" "+f.HSM.Label), freeSpace(f), savedAt(f), day(f.CertificateUntil))
@@ -31,7 +30,7 @@ func nodesCommand() *cobra.Command {
 }
 
 // trouble returns what is wrong with a node, "ok" if nothing is.
-func trouble(f *node.Facts) string {
+func trouble(f *operator.Facts) string {
 	var all []string
 	for part, state := range f.Health {
 		if state != "ok" {
@@ -46,7 +45,7 @@ func trouble(f *node.Facts) string {
 	return strings.Join(all, "; ")
 }
 
-func freeSpace(f *node.Facts) string {
+func freeSpace(f *operator.Facts) string {
 	least := int64(-1)
 	for _, d := range f.Disks {
 		if least < 0 || d.Free < least {
@@ -56,7 +55,7 @@ func freeSpace(f *node.Facts) string {
 	return fmt.Sprintf("%.1f GB", float64(max(least, 0))/1e9)
 }
 
-func savedAt(f *node.Facts) string {
+func savedAt(f *operator.Facts) string {
 	switch {
 	case f.Snapshots == nil:
 		return "-"

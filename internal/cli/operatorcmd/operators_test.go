@@ -18,10 +18,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/trentkms/trent/api"
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/cli/iamcmd"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 )
 
@@ -98,8 +98,8 @@ func askers(s *clitest.Served) []asker {
 	explicitID, explicit := newUser(s, "explicit", "AWSKeyManagementServicePowerUser")
 	c := s.IAM(s.ID, s.Secret)
 	var actions []string
-	for _, a := range acts.All() {
-		actions = append(actions, acts.Prefix+a.Action)
+	for _, a := range operator.All() {
+		actions = append(actions, operator.ActionPrefix+a.Action)
 	}
 	text, err := json.Marshal(actions)
 	check(err)
@@ -141,7 +141,7 @@ func askers(s *clitest.Served) []asker {
 }
 
 // ask sends a request for an act and returns the status and the message.
-func (a *asker) ask(t *testing.T, url, regionName string, act *acts.Act, body string) (int, string) {
+func (a *asker) ask(t *testing.T, url, regionName string, act *operator.Operation, body string) (int, string) {
 	t.Helper()
 	method, path, _ := strings.Cut(act.Pattern, " ")
 	path = strings.NewReplacer("{name}", "x", "{id}", "x").Replace(path)
@@ -177,8 +177,10 @@ func (a *asker) ask(t *testing.T, url, regionName string, act *acts.Act, body st
 func TestWhoMayDoWhat(t *testing.T) {
 	s := clitest.Serve(t, Command, iamcmd.Command)
 	serve := func(trustRoot bool) string {
-		door := s.Node.OperatorAPI()
-		door.Handler, door.TrustRoot = http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), trustRoot
+		door := &api.OperatorAPI{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), TrustRoot: trustRoot}
+		if trustRoot { // one of the two also covers the deprecated way to find the operation
+			door.Act = s.Node.OperatorAPI().Act //nolint:staticcheck // see above
+		}
 		server := httptest.NewServer(api.NewServer(api.Config{Service: s.Node.Service(), Audit: s.Node.Audit(), Operator: door}).Handler())
 		t.Cleanup(server.Close)
 		return server.URL
@@ -186,22 +188,22 @@ func TestWhoMayDoWhat(t *testing.T) {
 	url, dev := serve(false), serve(true)
 	const hint = "trent operator operators add"
 	for _, a := range askers(s) {
-		for _, act := range acts.All() {
+		for _, act := range operator.All() {
 			want, told := http.StatusForbidden, false
 			switch {
 			case a.unknownToAll:
-			case act.Reach == acts.Socket && a.name != "a service":
+			case act.Level == operator.Socket && a.name != "a service":
 				want = http.StatusNotFound
-			case act.Reach == acts.Region && a.region, act.Reach == acts.Beyond && a.beyond:
+			case act.Level == operator.Policy && a.region, act.Level == operator.Named && a.beyond:
 				want = http.StatusOK
-			case act.Reach == acts.Beyond:
+			case act.Level == operator.Named:
 				told = a.told
 			}
 			status, said := a.ask(t, url, s.File.Region, act, "{}")
 			if status != want || strings.Contains(said, hint) != told {
 				t.Errorf("%s asks for %s: %d %s; want %d, told what it takes: %t", a.name, act.Action, status, said, want, told)
 			}
-			if a.name == "the account's root user" && act.Reach == acts.Beyond {
+			if a.name == "the account's root user" && act.Level == operator.Named {
 				want = http.StatusOK
 			}
 			if status, said := a.ask(t, dev, s.File.Region, act, "{}"); status != want {

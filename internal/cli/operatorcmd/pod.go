@@ -18,7 +18,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cluster/notify"
@@ -28,7 +27,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/podsecrets"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region/membership"
 )
@@ -264,12 +263,12 @@ func podAdmitCommand() *cobra.Command {
 
 // admit gives each missing pod a valid token in the secret, and removes all others.
 func (a *admitting) admit(ctx context.Context) error {
-	var status node.Status
-	if err := a.Call(ctx, acts.GetStatus.Pattern, nil, &status); err != nil || status.NodeID != status.LeaderID {
+	status, err := operator.GetStatus.Call(ctx, a, operator.StatusRequest{})
+	if err != nil || status.NodeID != status.LeaderID {
 		return err
 	}
-	var members []membership.MemberInfo
-	if err := a.Call(ctx, acts.ListMembers.Pattern, nil, &members); err != nil {
+	members, err := operator.ListMembers.Call(ctx, a, operator.None{})
+	if err != nil {
 		return err
 	}
 	s, err := a.secrets.Get(ctx, a.secret)
@@ -289,8 +288,8 @@ func (a *admitting) admit(ctx context.Context) error {
 		if !a.missing(pod, members) || time.Until(until) > tokenRest {
 			continue
 		}
-		var given node.JoinTokenGiven
-		if err := a.Call(ctx, acts.CreateJoinToken.Pattern, node.JoinTokenWish{Life: membership.DefaultTokenLife.String()}, &given); err != nil {
+		given, err := operator.CreateJoinToken.Call(ctx, a, operator.JoinTokenRequest{TTL: membership.DefaultTokenLife.String()})
+		if err != nil {
 			return err
 		}
 		s.Data[pod], s.Data[pod+untilMark] = []byte(given.Token), []byte(given.ExpiresAt.Format(time.RFC3339))

@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region"
 )
@@ -155,7 +155,7 @@ func recoverQuorum(ctx context.Context, cfg *config.File, dryRun, yes bool) (*qu
 
 func recoverRootCommand() *cobra.Command {
 	var f admin.Flags
-	var in node.RootWish
+	var in operator.RootRequest
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "root-credentials", Short: "Make new root credentials of an account, over the node's own socket", Args: cli.Arguments(cobra.NoArgs),
@@ -173,8 +173,8 @@ func recoverRootCommand() *cobra.Command {
 				})
 			}
 			f.Local = f.Endpoint == "" // the environment's endpoint is not for what only the socket does
-			var given node.RootGiven
-			if err := f.Call(cmd.Context(), acts.RecoverRootCredentials.Pattern, in, &given); err != nil {
+			given, err := operator.RecoverRootCredentials.Call(cmd.Context(), &f, in)
+			if err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), given, func(w io.Writer) error {

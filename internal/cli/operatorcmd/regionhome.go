@@ -6,33 +6,26 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 )
 
 func regionHomeCommand() *cobra.Command {
-	var f admin.Flags
-	var wish node.RegionHomeWish
-	cmd := &cobra.Command{
+	var in operator.HomeRequest
+	cmd := admin.Command(&cobra.Command{
 		Use: "home REGION", Short: "Set the region in which this region's identities are decided", Args: cli.Arguments(cobra.ExactArgs(1)),
 		Long: "Make another region the home of this region's identities (accounts, users, groups, roles, policies, providers, access keys,\n" +
 			"services): this region takes over those of the home and follows it. Keys, grants and aliases stay. Identities that\n" +
 			"the home does not have are removed, which must be confirmed with --replace; --dry-run lists them. With the name of this\n" +
 			"region, it becomes the home of its identities again and keeps those that it has.",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var out region.HomeChange
-			if err := f.Call(cmd.Context(), acts.SetHomeRegion.For(args[0]), wish, &out); err != nil {
-				return err
-			}
-			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error { return printHomeChange(w, &out) })
-		},
-	}
-	f.Add(cmd)
-	cmd.Flags().BoolVar(&wish.DryRun, "dry-run", false, "only show what would happen")
-	cmd.Flags().BoolVar(&wish.Replace, "replace", false, "remove the identities that the home does not have")
+	}, operator.SetHomeRegion, func(args []string) operator.HomeRequest {
+		in.Name = args[0]
+		return in
+	}, printHomeChange)
+	cmd.Flags().BoolVar(&in.DryRun, "dry-run", false, "only show what would happen")
+	cmd.Flags().BoolVar(&in.Replace, "replace", false, "remove the identities that the home does not have")
 	return cmd
 }
 
@@ -92,11 +85,11 @@ func regionShareCommand() *cobra.Command {
 			"gets all of them, including the secrets of access keys, wrapped for its HSM, and its operators can create accounts and\n" +
 			"services here. With --stop it receives no more changes, but keeps what it has.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			act, verb := acts.ShareIdentities, "may take over the identities of this one."
+			op, verb := operator.ShareIdentities, "may take over the identities of this one."
 			if stop {
-				act, verb = acts.UnshareIdentities, "receives no more changes of this one's identities."
+				op, verb = operator.UnshareIdentities, "receives no more changes of this one's identities."
 			}
-			if err := f.Call(cmd.Context(), act.For(args[0]), nil, &struct{}{}); err != nil {
+			if err := op.Do(cmd.Context(), &f, byName(args)); err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), regionShared{args[0], !stop}, func(w io.Writer) error {

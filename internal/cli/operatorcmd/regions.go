@@ -12,12 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region/federation"
 	"github.com/trentkms/trent/region/membership"
@@ -48,8 +47,8 @@ func federateTokenCommand() *cobra.Command {
 			if err := checkLife(life); err != nil {
 				return err
 			}
-			var given node.JoinTokenGiven
-			if err := f.Call(cmd.Context(), acts.CreateFederationToken.Pattern, node.RegionTokenWish{Region: args[0], Life: life.String()}, &given); err != nil {
+			given, err := operator.CreateFederationToken.Call(cmd.Context(), &f, operator.FederationTokenRequest{Region: args[0], TTL: life.String()})
+			if err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), given, func(w io.Writer) error {
@@ -77,11 +76,11 @@ func federateAcceptCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
-			var out federation.Accepted
-			if err := f.Call(cmd.Context(), acts.FederateRegion.Pattern, node.RegionAcceptWish{Token: token, DryRun: dryRun}, &out); err != nil {
+			out, err := operator.FederateRegion.Call(cmd.Context(), &f, operator.FederateRequest{Token: token, DryRun: dryRun})
+			if err != nil {
 				return err
 			}
-			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error { return printAccepted(w, &out) })
+			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error { return printAccepted(w, out) })
 		},
 	}
 	f.Add(cmd)
@@ -145,7 +144,7 @@ func federateConfirmCommand() *cobra.Command {
 		Long: "Consent to a region that another one has introduced. 'trent operator regions' shows it with the fingerprint of its\n" +
 			"authority; compare that with what the region's own operator sees before you consent.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.Call(cmd.Context(), acts.ConfirmRegion.For(args[0]), nil, &struct{}{}); err != nil {
+			if err := operator.ConfirmRegion.Do(cmd.Context(), &f, byName(args)); err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), regionDone{args[0]}, func(w io.Writer) error {
@@ -163,7 +162,7 @@ func unfederateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "unfederate REGION", Short: "End the federation with a region that no multi-Region key is shared with", Args: cli.Arguments(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.Call(cmd.Context(), acts.UnfederateRegion.For(args[0]), nil, &struct{}{}); err != nil {
+			if err := operator.UnfederateRegion.Do(cmd.Context(), &f, byName(args)); err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), regionDone{args[0]}, func(w io.Writer) error {
@@ -177,31 +176,25 @@ func unfederateCommand() *cobra.Command {
 }
 
 func regionsCommand() *cobra.Command {
-	return admin.Showing(&cobra.Command{
+	return admin.Command(&cobra.Command{
 		Use: "regions", Short: "List this region and the regions that it knows", Args: cli.Arguments(cobra.NoArgs),
-	}, acts.ListRegions, printRegions)
+	}, operator.ListRegions, nil, printRegions)
 }
 
 func regionCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "region", Short: "Manage other regions, federation tokens, and the home of identities"}
-	var f admin.Flags
-	var wish node.RegionForgetWish
-	forget := &cobra.Command{
+	var in operator.ForgetRequest
+	forget := admin.Command(&cobra.Command{
 		Use: "forget REGION", Short: "Give up a region that is lost for good", Args: cli.Arguments(cobra.ExactArgs(1)),
 		Long: "Give up a region that is lost for good: nothing waits for it any more, and where it was primary another region of the\n" +
 			"set takes over. What it alone had is lost. Do this in every remaining region: they agree on the fence by themselves. It\n" +
 			"cannot be undone; the region can come back only as a new incarnation. With --dry-run it only shows what would happen.",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var out federation.Forgetting
-			if err := f.Call(cmd.Context(), acts.ForgetRegion.For(args[0]), wish, &out); err != nil {
-				return err
-			}
-			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error { return printForgetting(w, &out) })
-		},
-	}
-	f.Add(forget)
-	forget.Flags().BoolVar(&wish.DryRun, "dry-run", false, "only show what would happen")
-	forget.Flags().BoolVar(&wish.Force, "force", false, "forget the region although it is reachable")
+	}, operator.ForgetRegion, func(args []string) operator.ForgetRequest {
+		in.Name = args[0]
+		return in
+	}, printForgetting)
+	forget.Flags().BoolVar(&in.DryRun, "dry-run", false, "only show what would happen")
+	forget.Flags().BoolVar(&in.Force, "force", false, "forget the region although it is reachable")
 	cmd.AddCommand(forget, regionRenewCommand(), regionTrustCommand(), regionHomeCommand(), regionShareCommand(), regionTokenCommand())
 	return cmd
 }

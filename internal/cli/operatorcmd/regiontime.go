@@ -8,12 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/region/membership"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 func setBackTimeCommand() *cobra.Command {
@@ -27,8 +25,8 @@ func setBackTimeCommand() *cobra.Command {
 			"Sessions issued in the false future end. Dates set during that time stay, such as those of deletions: they come late, not\n" +
 			"early, and nothing is destroyed for a day. The command is audited.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var c membership.TimeChange
-			if err := f.Call(cmd.Context(), acts.SetBackTime.Pattern, node.TimeWish{DryRun: dryRun || !yes}, &c); err != nil {
+			c, err := operator.SetBackTime.Call(cmd.Context(), &f, operator.SetBackTimeRequest{DryRun: dryRun || !yes})
+			if err != nil {
 				return err
 			}
 			if !dryRun && !yes {

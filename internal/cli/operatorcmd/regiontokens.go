@@ -7,17 +7,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region/federation"
 )
 
 func regionTokenCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "token", Short: "Tokens with which other regions can federate with this one"}
-	list := admin.Showing(&cobra.Command{
+	list := admin.Command(&cobra.Command{
 		Use: "list", Short: "List the valid tokens", Args: cli.Arguments(cobra.NoArgs),
-	}, acts.ListFederationTokens, printRegionTokens)
+	}, operator.ListFederationTokens, nil, printRegionTokens)
 	cmd.AddCommand(list, withdrawTokenCommand())
 	return cmd
 }
@@ -29,7 +29,7 @@ func withdrawTokenCommand() *cobra.Command {
 		Long: "Withdraw a token, by its id in 'trent operator region token list', so that nobody can federate with it any more. A federation\n" +
 			"that was made with it stays: 'trent operator unfederate' ends it.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.Call(cmd.Context(), acts.WithdrawFederationToken.For(args[0]), nil, &struct{}{}); err != nil {
+			if err := operator.WithdrawFederationToken.Do(cmd.Context(), &f, byName(args)); err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), tokenWithdrawn{args[0]}, func(w io.Writer) error {

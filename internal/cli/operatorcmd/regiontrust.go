@@ -6,10 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/region/federation"
+	"github.com/trentkms/trent/internal/operator"
 )
 
 func regionTrustCommand() *cobra.Command {
@@ -22,12 +21,12 @@ func regionTrustCommand() *cobra.Command {
 			"this region's snapshot was saved, because regions did not sign then, or because this region was forgotten since. The other\n" +
 			"region could make itself the primary of these keys. The trust ends when everything was taken over, or with --stop.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			act, text := acts.TrustRegion, "Region %s is trusted until all that it reports about shared keys is taken over.\n"
+			op, text := operator.TrustRegion, "Region %s is trusted until all that it reports about shared keys is taken over.\n"
 			if stop {
-				act, text = acts.DistrustRegion, "Region %s is trusted no more than any other.\n"
+				op, text = operator.DistrustRegion, "Region %s is trusted no more than any other.\n"
 			}
-			var out federation.Trusting
-			if err := f.Call(cmd.Context(), act.For(args[0]), nil, &out); err != nil {
+			out, err := op.Call(cmd.Context(), &f, byName(args))
+			if err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error {

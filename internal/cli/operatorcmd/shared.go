@@ -1,7 +1,6 @@
 package operatorcmd
 
 import (
-	"context"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -29,14 +28,6 @@ var (
 
 func (f *adminFlags) add(cmd *cobra.Command) { f.Add(cmd) }
 func (f *adminFlags) remote() string         { return f.Remote() }
-
-func (f *adminFlags) open(ctx context.Context, request string, body any) (io.ReadCloser, error) {
-	return f.Open(ctx, request, body)
-}
-
-func (f *adminFlags) call(ctx context.Context, request string, body, out any) error {
-	return f.Call(ctx, request, body, out)
-}
 
 func (f *adminFlags) print(w io.Writer, v any, text func(io.Writer) error) error {
 	return f.Print(w, v, text)

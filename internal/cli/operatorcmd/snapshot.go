@@ -14,13 +14,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/recovery"
 	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 )
 
@@ -65,7 +65,7 @@ func snapshotSaveCommand() *cobra.Command {
 
 // saveSnapshot writes the node's snapshot to a new file, which has a temporary name until it is complete.
 func (f *adminFlags) saveSnapshot(ctx context.Context, path string) error {
-	from, err := f.open(ctx, acts.SaveSnapshot.Pattern, nil)
+	from, err := operator.SaveSnapshot.Open(ctx, f, operator.None{})
 	if err != nil {
 		return err
 	}
@@ -199,8 +199,7 @@ func (s *snapshotSource) openKey(ctx context.Context, f *backup.File, key *recov
 	if s.remote() != "" {
 		return nil, exit.Usage(errors.New("a snapshot can be decrypted only on a node's own machine or with --recovery-key; --digest-only works everywhere"))
 	}
-	var out []byte
-	err = s.call(ctx, acts.OpenSnapshot.Pattern, in, &out)
+	out, err := operator.OpenSnapshot.Call(ctx, s, *in)
 	var refused *net.OpError
 	if !errors.As(err, &refused) || s.Socket != "" {
 		return out, err

@@ -1,0 +1,26 @@
+package api
+
+import (
+	"net/http"
+
+	"github.com/trentkms/trent/api/acts"
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/operator"
+)
+
+// find returns the operation that a request is for, or nil. It honours the deprecated field Act.
+func (o *OperatorAPI) find(r *http.Request) *operator.Operation {
+	if o.Act == nil {
+		return operator.Find(r)
+	}
+	a := o.Act(r)
+	if a == nil {
+		return nil
+	}
+	return &operator.Operation{
+		Pattern: a.Pattern, Action: a.Action, Level: operator.Level(a.Reach),
+		Escalates: func(path string, body []byte, st *fsm.State) bool {
+			return a.Beyond(&acts.Request{Path: path, Body: body, State: st})
+		},
+	}
+}

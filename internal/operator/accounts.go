@@ -1,0 +1,141 @@
+package operator
+
+import (
+	"context"
+	"time"
+
+	"github.com/trentkms/trent/region"
+)
+
+// Accounts and their guard rails, services and named operators.
+var (
+	ListAccounts = row("GET /v1/accounts", "ListAccounts", Policy, "operator account list",
+		func(ctx context.Context, b *Backend, _ None) ([]region.AccountInfo, error) {
+			return b.Service.Accounts(ctx)
+		})
+	// A new account can have keys already: in regions that follow this one, whose own it was.
+	CreateAccount = row("POST /v1/accounts", "CreateAccount", Named, "operator account create",
+		func(ctx context.Context, b *Backend, in AccountRequest) (*region.NewAccount, error) {
+			return b.Service.CreateAccount(ctx, in.ID)
+		})
+	RecoverRootCredentials = row("POST /v1/root-credentials", "RecoverRootCredentials", Socket, "operator recover root-credentials",
+		func(ctx context.Context, b *Backend, in RootRequest) (*RootResponse, error) {
+			return b.Node.RecoverRoot(ctx, in)
+		})
+	// They are those of the account's root user, for an hour.
+	CreateClientCredentials = row("POST /v1/client/credentials", "CreateClientCredentials", Socket, "operator env --credentials",
+		func(ctx context.Context, b *Backend, in CredentialsRequest) (*ClientCredentials, error) {
+			c, err := b.Service.OperatorSession(ctx, in.Account)
+			if err != nil {
+				return nil, err
+			}
+			return &ClientCredentials{c.AccessKeyID, string(c.SecretAccessKey.Bytes()), c.SessionToken, c.Expiration}, nil
+		})
+
+	ListGuardrails = row("GET /v1/guardrails/{account}", "ListGuardrails", Policy, "operator guardrail list",
+		func(ctx context.Context, b *Backend, in ByAccount) ([]region.Guardrail, error) {
+			return b.Service.Guardrails(ctx, in.Account)
+		})
+	// Those whom a guard rail limits may not loosen it, whatever their policies say.
+	PutGuardrail = row("PUT /v1/guardrails/{account}", "PutGuardrail", Named, "operator guardrail put",
+		func(ctx context.Context, b *Backend, in PutGuardrailRequest) (None, error) {
+			return None{}, b.Service.PutGuardrail(ctx, in.Account, in.Name, in.Document)
+		})
+	DeleteGuardrail = row("DELETE /v1/guardrails/{account}", "DeleteGuardrail", Named, "operator guardrail delete",
+		func(ctx context.Context, b *Backend, in DeleteGuardrailRequest) (None, error) {
+			return None{}, b.Service.DeleteGuardrail(ctx, in.Account, in.Name)
+		})
+
+	ListServices = row("GET /v1/services", "ListServices", Policy, "iam service list",
+		func(ctx context.Context, b *Backend, _ None) ([]region.RegisteredService, error) {
+			return b.Service.Services(ctx)
+		})
+	// A service calls for every access key id that it knows.
+	CreateService = row("POST /v1/services", "CreateService", Named, "iam service create",
+		func(ctx context.Context, b *Backend, in NameRequest) (*region.RegisteredService, error) {
+			return b.Service.RegisterService(ctx, in.Name)
+		})
+	DeleteService = row("DELETE /v1/services/{name}", "DeleteService", Policy, "iam service delete",
+		func(ctx context.Context, b *Backend, in ByAccessKey) (None, error) {
+			return None{}, b.Service.DeleteService(ctx, in.Name, in.AccessKeyID)
+		})
+
+	ListOperators = row("GET /v1/operators", "ListOperators", Policy, "operator operators list",
+		func(ctx context.Context, b *Backend, _ None) ([]region.NamedOperator, error) {
+			return b.Service.Operators(ctx)
+		})
+	AddOperator = row("POST /v1/operators", "AddOperator", Socket, "operator operators add",
+		func(ctx context.Context, b *Backend, in NameRequest) (*region.NamedOperator, error) {
+			return b.Service.AddOperator(ctx, in.Name)
+		})
+	RemoveOperator = row("DELETE /v1/operators/{name}", "RemoveOperator", Socket, "operator operators remove",
+		func(ctx context.Context, b *Backend, in ByAccessKey) (None, error) {
+			return None{}, b.Service.RemoveOperator(ctx, in.Name, in.AccessKeyID)
+		})
+)
+
+type accountsNode interface {
+	RecoverRoot(ctx context.Context, in RootRequest) (*RootResponse, error)
+}
+
+// AccountRequest is the request of CreateAccount.
+type AccountRequest struct {
+	ID string `json:"id"`
+}
+
+// RootRequest is the request of RecoverRootCredentials.
+type RootRequest struct {
+	Account   string `json:"account,omitempty"`   // the configuration's if empty
+	RevokeOld bool   `json:"revokeOld,omitempty"` // delete the root user's other access keys
+}
+
+// RootResponse is its response. The secret is shown once.
+type RootResponse struct {
+	Account         string   `json:"account"`
+	AccessKeyID     string   `json:"accessKeyId"`
+	SecretAccessKey string   `json:"secretAccessKey"`
+	Deleted         []string `json:"deleted,omitempty"`
+}
+
+// CredentialsRequest is the request of CreateClientCredentials.
+type CredentialsRequest struct {
+	Account string `json:"account,omitempty"` // the operator's if empty
+}
+
+// ClientCredentials are its response.
+type ClientCredentials struct {
+	AccessKeyID     string    `json:"accessKeyId"`
+	SecretAccessKey string    `json:"secretAccessKey"`
+	SessionToken    string    `json:"sessionToken"`
+	Expiration      time.Time `json:"expiration"`
+}
+
+// ByAccount is a request about an account.
+type ByAccount struct {
+	Account string `json:"-" path:"account"`
+}
+
+// PutGuardrailRequest is the request of PutGuardrail.
+type PutGuardrailRequest struct {
+	Account  string `json:"-" path:"account"`
+	Name     string `json:"name"`
+	Document string `json:"document,omitempty"`
+}
+
+// DeleteGuardrailRequest is the request of DeleteGuardrail.
+type DeleteGuardrailRequest struct {
+	Account string `json:"-" path:"account"`
+	Name    string `json:"-" query:"name"`
+}
+
+// NameRequest creates a service or a named operator.
+type NameRequest struct {
+	Name string `json:"name"`
+}
+
+// ByAccessKey is a request about a service, a named operator or a served store, or about one of
+// its access keys.
+type ByAccessKey struct {
+	Name        string `json:"-" path:"name"`
+	AccessKeyID string `json:"-" query:"access-key-id"`
+}
