@@ -49,6 +49,7 @@ var order = []struct {
 	{"api/sigv4", nil, "signatures need no state"},
 	{"api/audit", nil, "the audit log must outlive every other part"},
 	{"fsm", nil, "the state machine is deterministic: it knows commands and nothing else"},
+	{"internal/fieldtest", nil, "every test may use it, so it knows no package"},
 	{"hsm", nil, "a module knows keys, not their policies"},
 	{"cluster/places", nil, "who gets a place is a rule of its own, for every listener"},
 	{"cluster/durable", nil, "how a file is written is a leaf: every layer but the HSM's uses it"},

@@ -1,0 +1,16 @@
+package xks
+
+import (
+	"testing"
+
+	"github.com/trentkms/trent/internal/fieldtest"
+)
+
+func TestIntegrityCoversEveryField(t *testing.T) {
+	t.Parallel()
+	type message struct {
+		AAD        []byte
+		Ciphertext Ciphertext
+	}
+	fieldtest.Covers(t, func(m *message) []byte { return Integrity(m.AAD, &m.Ciphertext) })
+}
