@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Errors of every Module. Implementations wrap them with the cause and with what an operator can do about it;
@@ -149,7 +150,8 @@ type Material struct {
 type TransportKey struct {
 	// SPKI is the DER SubjectPublicKeyInfo of an RSA key of at least 3072 bits.
 	SPKI []byte
-	// Mechanism is the one mechanism for this key: WrapOAEPSHA256, or WrapOAEPSHA1 where the operator allows it.
+	// Mechanism is the best mechanism for this key: WrapOAEPSHA256, or WrapOAEPSHA1 where the operator
+	// allows it. ImportDomain also takes the others of Capabilities.Transport.
 	Mechanism WrapMechanism
 }
 
@@ -252,6 +254,9 @@ type Capabilities struct {
 	Keys map[KeyUse][]Algorithm
 	// Import holds the usable wrapping mechanisms of import for each key type.
 	Import map[WrapMechanism][]KeyType
+	// Transport holds the mechanisms, of WrapOAEPSHA256 and WrapOAEPSHA1, that the module has and may use
+	// for keys on their way to or from another module. It is nil if the module does not tell.
+	Transport []WrapMechanism
 	// Missing explains, for operators, what the module lacks and why ("CKM_RSA_PKCS_OAEP with SHA-256: ...").
 	Missing []string
 }
@@ -276,4 +281,10 @@ func (c Capabilities) CanUse(t KeyType, u Usage, alg Algorithm) bool {
 		}
 	}
 	return false
+}
+
+// CanTransport reports whether keys may travel to or from the module under m. A module that does not
+// tell is left to refuse by itself.
+func (c Capabilities) CanTransport(m WrapMechanism) bool {
+	return c.Transport == nil || slices.Contains(c.Transport, m)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/soft"
 	"github.com/trentkms/trent/region/fault"
@@ -40,12 +41,18 @@ func newClockLab(t testing.TB) *clockLab {
 // newClockLabIn is a lab of a region of another name.
 func newClockLabIn(t testing.TB, region string) *clockLab {
 	t.Helper()
-	l := &clockLab{t: t}
 	module, err := soft.Open(soft.Options{GenerateRSA: publishedrsa.Generate, InMemory: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = module.Close() })
+	return newClockLabOn(t, region, module)
+}
+
+// newClockLabOn is a lab with a given HSM.
+func newClockLabOn(t testing.TB, region string, module hsm.Module) *clockLab {
+	t.Helper()
+	l := &clockLab{t: t}
 	fatal := func(err error) { t.Errorf("the node must stop: %v", err) }
 	machine, err := fsm.New(fsm.Options{Fatal: fatal, OnEvent: func(ev fsm.Event) {
 		if l.service != nil {

@@ -46,7 +46,7 @@ func (s *Service) handOutKey(ctx context.Context, st *fsm.State, to *fsm.OtherRe
 		return nil, nil, err
 	}
 	m := hsm.Material{Domain: hsm.DomainID(d.ID), Type: hsm.Symmetric, Usage: hsm.UseDerive, Binding: secretTransfer, Wrapped: w}
-	if wrapped, err = s.cfg.HSM.Export(ctx, m, hsm.TransportKey{SPKI: to.Transport, Mechanism: hsm.WrapMechanism(to.Mechanism)}); err != nil {
+	if wrapped, err = s.cfg.HSM.Export(ctx, m, s.transportOf(ctx, to)); err != nil {
 		return nil, nil, err
 	}
 	key, err = s.cfg.HSM.Load(ctx, m)
@@ -60,13 +60,11 @@ func (s *Service) takeInKey(ctx context.Context, st *fsm.State, wrapped []byte) 
 		return nil, errNoDomainKey
 	}
 	err = s.withTransportKey(ctx, st, keys, func(transport hsm.Key) error {
-		w, err := s.cfg.HSM.Import(ctx, transport, hsm.WrapMechanism(keys.Mechanism), wrapped, hsm.DomainID(d.ID), hsm.Symmetric, hsm.UseDerive, secretTransfer)
-		if err != nil {
+		m := hsm.Material{Domain: hsm.DomainID(d.ID), Type: hsm.Symmetric, Usage: hsm.UseDerive, Binding: secretTransfer}
+		if m.Wrapped, err = s.importSent(ctx, st, transport, wrapped, m); err != nil {
 			return err
 		}
-		key, err = s.cfg.HSM.Load(ctx, hsm.Material{
-			Domain: hsm.DomainID(d.ID), Type: hsm.Symmetric, Usage: hsm.UseDerive, Binding: secretTransfer, Wrapped: w,
-		})
+		key, err = s.cfg.HSM.Load(ctx, m)
 		return err
 	})
 	return key, err

@@ -90,18 +90,24 @@ func (s *Service) LoadMaterial(ctx context.Context, st *fsm.State, k *fsm.Key, m
 }
 
 func (s *Service) loadWrapped(ctx context.Context, st *fsm.State, k *fsm.Key, m *fsm.Material) (hsm.Key, error) {
-	d := st.DomainKey(m.Domain)
-	if d == nil {
-		return nil, fmt.Errorf("%w: key %s: material is wrapped under domain key version %d, which the region has not", hsm.ErrNoDomain, k.ID, m.Domain)
-	}
-	t, u, err := hsmUse(k)
+	wrapped, err := wrappedMaterial(st, k, m)
 	if err != nil {
 		return nil, err
 	}
-	return s.cfg.HSM.Load(ctx, hsm.Material{
+	return s.cfg.HSM.Load(ctx, wrapped)
+}
+
+// wrappedMaterial is a key's material as an HSM takes it.
+func wrappedMaterial(st *fsm.State, k *fsm.Key, m *fsm.Material) (hsm.Material, error) {
+	d := st.DomainKey(m.Domain)
+	if d == nil {
+		return hsm.Material{}, fmt.Errorf("%w: key %s: material is wrapped under domain key version %d, which the region has not", hsm.ErrNoDomain, k.ID, m.Domain)
+	}
+	t, u, err := hsmUse(k)
+	return hsm.Material{
 		Domain: hsm.DomainID(d.ID), Type: t, Usage: u,
 		Binding: binding(k, m.ID), Wrapped: hsm.Wrapped{Blob: m.Blob, Public: []byte(m.Public)},
-	})
+	}, err
 }
 
 // findMaterial finds a material of a key by its id, present or not; nil if the key never had it.

@@ -81,7 +81,7 @@ func TestRefusalsOfKeyOperations(t *testing.T) {
 		"no attestation root": {resolve(&GenerateDataKeyInput{Recipient: recipient}), resolve(&GenerateDataKeyPairInput{Recipient: recipient}), resolve(&DeriveSharedSecretInput{Recipient: recipient})},
 		fault.UnsupportedKeySpec("NEW").Error(): {
 			only(s.NewMaterial(ctx, st, unknown)), only(s.LoadMaterial(ctx, st, unknown, current(k))), s.checkImport(unknown, oaep), only(s.newPair(ctx, "NEW")),
-			third(s.PlanReplica(c, &Question{Account: labAccount, Spec: "NEW"})), s.takeIn(ctx, nil, 0, nil, &multiregion.Item{Spec: "NEW"}).Err,
+			third(s.PlanReplica(c, &Question{Account: labAccount, Spec: "NEW"})), s.takeIn(ctx, nil, nil, nil, &multiregion.Item{Spec: "NEW"}).Err,
 		},
 		"key " + k.ID + ":": {
 			third(s.encrypt(ctx, c, damaged, symmetric, ec, blob)), third(s.decrypt(ctx, c, damaged, symmetric, ec, blob)), only(s.ServedEncrypt(ctx, st, damaged, nil, blob, false)),

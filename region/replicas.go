@@ -68,6 +68,8 @@ type Question struct {
 	Bypass      bool      `json:"bypass,omitempty"`
 	Description string    `json:"description,omitempty"`
 	Tags        []fsm.Tag `json:"tags,omitempty"`
+	// Wraps are the mechanisms with which the asking region can wrap the material; release 0.2.0 does not send them.
+	Wraps []uint8 `json:"wraps,omitempty"`
 }
 
 // Claim is an authenticated caller on the way to another region.
@@ -217,7 +219,10 @@ func (s *Service) ReplicateKey(ctx context.Context, c *Call, in *ReplicateKeyInp
 	}
 	q := &Question{
 		Operation: "CreateKey", Caller: claimFor(c, in.ReplicaRegion), RequestID: c.RequestID, Account: k.Account, KeyID: k.ID,
-		Spec: k.Spec, Usage: k.Usage, Origin: k.Origin,
+		Spec: k.Spec, Usage: k.Usage, Origin: k.Origin, Wraps: s.sendsWith(),
+	}
+	if len(q.Wraps) == 0 && k.Origin == "AWS_KMS" {
+		return nil, noMechanism(k.ID, in.ReplicaRegion)
 	}
 	q.take(in)
 	q.Regions = regionsWith(k, s.cfg.Region, in.ReplicaRegion)
@@ -431,6 +436,9 @@ func (s *Service) PlanReplica(c *Call, q *Question) (*fsm.Key, *CreateKeyOutput,
 	}
 	if !s.cfg.HSM.Capabilities().Can(t, u) {
 		return nil, nil, fault.UnsupportedKeySpec(k.Spec)
+	}
+	if err := s.checkTransfer(c.State, q, t); err != nil {
+		return nil, nil, err
 	}
 	if len(q.Regions) > 0 {
 		k.Set.Primary = q.Regions[0]

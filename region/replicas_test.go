@@ -59,7 +59,10 @@ func prepareRegionsLab(t testing.TB, consents bool, prepare func(*regionsLab), n
 	prepare(f)
 	rows := map[string]*fsm.OtherRegion{}
 	for _, name := range names {
-		l := newClockLabIn(t, name)
+		l := f.labs[name] // prepare may have made it
+		if l == nil {
+			l = newClockLabIn(t, name)
+		}
 		l.service.cfg.RecordOperator = f.recorded.recorder(name)
 		f.labs[name] = l
 		st, err := l.service.EnsureRegionKeys(t.Context())

@@ -63,7 +63,7 @@ func (s *Service) KeepSessionKeys(ctx context.Context, st *fsm.State) error {
 
 // HandOutSessionKeys implements multiregion.Sessions.
 func (s *Service) HandOutSessionKeys(ctx context.Context, st *fsm.State, to *fsm.OtherRegion, nonce []byte) (*multiregion.SessionBundle, error) {
-	target := hsm.TransportKey{SPKI: to.Transport, Mechanism: hsm.WrapMechanism(to.Mechanism)}
+	target := s.transportOf(ctx, to)
 	b := &multiregion.SessionBundle{}
 	own := st.OwnSessionKeys()
 	for i := range own {
@@ -116,8 +116,9 @@ func (s *Service) TakeInSessionKeys(ctx context.Context, st *fsm.State, from *fs
 	err := s.withTransportKey(ctx, st, keys, func(key hsm.Key) error {
 		for i := range b.Items {
 			it := &b.Items[i]
-			w, err := s.cfg.HSM.Import(ctx, key, hsm.WrapMechanism(keys.Mechanism), it.Wrapped, hsm.DomainID(active.ID), hsm.Symmetric, hsm.UseDerive,
-				sessionKeyBinding(from.Name, it.ID))
+			w, err := s.importSent(ctx, st, key, it.Wrapped, hsm.Material{
+				Domain: hsm.DomainID(active.ID), Type: hsm.Symmetric, Usage: hsm.UseDerive, Binding: sessionKeyBinding(from.Name, it.ID),
+			})
 			if err != nil {
 				return fmt.Errorf("session key from region %s: %w", from.Name, err)
 			}

@@ -47,7 +47,7 @@ func passing(ctx context.Context, err error) bool {
 // HandOut implements multiregion.Materials. A material that alone cannot be handed out does not hold up the others.
 func (s *Service) HandOut(ctx context.Context, st *fsm.State, to *fsm.OtherRegion, nonce []byte, wanted []multiregion.Wanted, shared bool) (*multiregion.Bundle, error) {
 	b := &multiregion.Bundle{}
-	target := hsm.TransportKey{SPKI: to.Transport, Mechanism: hsm.WrapMechanism(to.Mechanism)}
+	target := s.transportOf(ctx, to)
 	wrap := func(m hsm.Material) ([]byte, error) { return s.cfg.HSM.Export(ctx, m, target) }
 	// A single material costs the same RSA operation without a bundle key, and saves the other steps.
 	if shared && len(wanted) > 1 && s.cfg.HSM.Capabilities().Can(hsm.AES256, hsm.UseWrap) {
@@ -170,12 +170,12 @@ func (s *Service) withTransportKey(ctx context.Context, st *fsm.State, keys *fsm
 
 // TakesShared implements multiregion.Materials. It checks that the HSM can also unwrap under a bundle's key what it unwraps one by one.
 func (s *Service) TakesShared(st *fsm.State) bool {
-	keys := st.RegionKeys()
-	if keys == nil {
+	accepted := s.Accepts(st)
+	if len(accepted) == 0 {
 		return false
 	}
 	caps := s.cfg.HSM.Capabilities()
-	alone, under := caps.Import[hsm.WrapMechanism(keys.Mechanism)], caps.Import[hsm.WrapAESKWP]
+	alone, under := caps.Import[hsm.WrapMechanism(accepted[0])], caps.Import[hsm.WrapAESKWP]
 	return caps.Can(hsm.AES256, hsm.UseUnwrap) && slices.Contains(alone, hsm.AES256) &&
 		!slices.ContainsFunc(alone, func(t hsm.KeyType) bool { return t != hsm.AES256 && !slices.Contains(under, t) })
 }
@@ -190,18 +190,17 @@ func (s *Service) TakeIn(ctx context.Context, st *fsm.State, from *fsm.OtherRegi
 	if keys == nil || active == nil {
 		return nil, errNoDomainKey
 	}
-	mech := hsm.WrapMechanism(keys.Mechanism)
 	err = s.withTransportKey(ctx, st, keys, func(key hsm.Key) error {
 		if len(b.Key) > 0 {
-			message, err := s.takeInMessageKey(ctx, key, mech, active, b.Key)
+			message, err := s.takeInMessageKey(ctx, st, key, active, b.Key)
 			if err != nil {
 				return fmt.Errorf("key of a bundle from region %s: %w", from.Name, err)
 			}
 			defer message.Destroy()
-			key, mech = message, hsm.WrapAESKWP
+			key = message
 		}
 		out = make([]multiregion.Taken, len(b.Items))
-		inParallel(len(b.Items), func(i int) { out[i] = s.takeIn(ctx, key, mech, active, &b.Items[i]) })
+		inParallel(len(b.Items), func(i int) { out[i] = s.takeIn(ctx, st, key, active, &b.Items[i]) })
 		for i := range out {
 			if passing(ctx, out[i].Err) {
 				return out[i].Err
@@ -213,23 +212,23 @@ func (s *Service) TakeIn(ctx context.Context, st *fsm.State, from *fsm.OtherRegi
 }
 
 // takeInMessageKey loads the key of one bundle. The caller destroys it.
-func (s *Service) takeInMessageKey(ctx context.Context, transport hsm.Key, mech hsm.WrapMechanism, d *fsm.DomainKey, wrapped []byte) (hsm.Key, error) {
+func (s *Service) takeInMessageKey(ctx context.Context, st *fsm.State, transport hsm.Key, d *fsm.DomainKey, wrapped []byte) (hsm.Key, error) {
 	m := hsm.Material{Domain: hsm.DomainID(d.ID), Type: hsm.AES256, Usage: hsm.UseUnwrap, Binding: messageBinding}
 	var err error
-	if m.Wrapped, err = s.cfg.HSM.Import(ctx, transport, mech, wrapped, m.Domain, m.Type, m.Usage, m.Binding); err != nil {
+	if m.Wrapped, err = s.importSent(ctx, st, transport, wrapped, m); err != nil {
 		return nil, err
 	}
 	return s.cfg.HSM.Load(ctx, m)
 }
 
-func (s *Service) takeIn(ctx context.Context, key hsm.Key, mech hsm.WrapMechanism, d *fsm.DomainKey, it *multiregion.Item) multiregion.Taken {
+func (s *Service) takeIn(ctx context.Context, st *fsm.State, key hsm.Key, d *fsm.DomainKey, it *multiregion.Item) multiregion.Taken {
 	fail := func(err error) multiregion.Taken { return multiregion.Taken{Err: fmt.Errorf("key %s: %w", it.ID, err)} }
 	k := &fsm.Key{Account: it.Account, ID: it.ID, Spec: it.Spec, Usage: it.Usage, Origin: it.Origin}
 	t, u, err := hsmUse(k)
 	if err != nil {
 		return fail(err)
 	}
-	w, err := s.cfg.HSM.Import(ctx, key, mech, it.Wrapped, hsm.DomainID(d.ID), t, u, binding(k, it.Material))
+	w, err := s.importSent(ctx, st, key, it.Wrapped, hsm.Material{Domain: hsm.DomainID(d.ID), Type: t, Usage: u, Binding: binding(k, it.Material)})
 	if err != nil {
 		return fail(err)
 	}

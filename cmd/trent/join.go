@@ -17,11 +17,12 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/node"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/region/membership"
 )
 
 func joinCommand() *cobra.Command {
 	var path, token, tokenFile, via string
-	var mixed, ifNew bool
+	var mixed, unusable, ifNew bool
 	cmd := &cobra.Command{
 		Use:   "join",
 		Short: "Make this node a node of an existing region",
@@ -46,7 +47,7 @@ func joinCommand() *cobra.Command {
 			if err := protectProcess(); err != nil {
 				return err
 			}
-			if err := joinRegion(cmd.Context(), cfg, t, via, mixed); err != nil {
+			if err := joinRegion(cmd.Context(), cfg, membership.Joining{Token: t, Via: via, AllowMixed: mixed, AcceptUnusable: unusable}); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "This node belongs to region %s now. %s\n", cfg.Region, startHint)
@@ -60,6 +61,7 @@ func joinCommand() *cobra.Command {
 	f.StringVar(&via, "via", "", "cluster address of a node of the region, host:port")
 	f.BoolVar(&ifNew, "if-new", false, "do nothing if the data directory holds a node")
 	f.BoolVar(&mixed, "allow-mixed-hsm", false, "join although the HSM is of another kind than those of the region (a migration)")
+	f.BoolVar(&unusable, "accept-unusable-keys", false, "join although the HSM cannot serve every key of the region")
 	_ = cmd.MarkFlagRequired("via") // fails for unknown flags only
 	return cmd
 }
@@ -88,7 +90,7 @@ func readToken(token, file string, stdin io.Reader) (t transport.JoinToken, err 
 }
 
 // joinRegion joins a region and prepares the data directory for trent server. It can be repeated after a failure.
-func joinRegion(ctx context.Context, cfg *config.File, token transport.JoinToken, via string, mixed bool) error {
+func joinRegion(ctx context.Context, cfg *config.File, j membership.Joining) error {
 	if cfg.Cluster == nil {
 		return exit.Usage(errors.New("the configuration has no cluster block; a node of several needs one"))
 	}
@@ -109,5 +111,5 @@ func joinRegion(ctx context.Context, cfg *config.File, token transport.JoinToken
 	}
 	defer func() { _ = module.Close() }()
 	defer warnOfOwner(cfg, newLogger(cfg.Log))
-	return node.Join(ctx, cfg, node.Outside{HSM: module}, token, via, mixed)
+	return node.JoinWith(ctx, cfg, node.Outside{HSM: module}, j)
 }

@@ -153,7 +153,7 @@ func (e *entering) step(ctx context.Context) (done bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		return false, joinRegion(ctx, e.cfg, token, e.via, false)
+		return false, joinRegion(ctx, e.cfg, membership.Joining{Token: token, Via: e.via})
 	}
 	if len(s.Data[regionMark]) == 0 && e.name == e.first {
 		return false, e.found(ctx)

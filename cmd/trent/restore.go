@@ -30,6 +30,7 @@ type restoring struct {
 	trails                   []string
 	acceptRevival, replace   bool
 	dryRun                   bool
+	acceptUnusable           bool
 	confirmation             string // of a second operator, as ACCESS-KEY-ID:CODE
 	format                   format
 }
@@ -78,6 +79,7 @@ func snapshotRestoreCommand() *cobra.Command {
 	flags.StringArrayVar(&r.trails, "audit-trail", nil, "directory with the audit log of a node since the snapshot; can be given more than once")
 	flags.BoolVar(&r.acceptRevival, "accept-revival", false, "restore although deleted keys and revoked rights may come back; it is audited")
 	flags.StringVar(&r.confirmation, "confirmation", "", "what a second operator has made with 'trent operator confirmations restore DIGEST'")
+	flags.BoolVar(&r.acceptUnusable, "accept-unusable-keys", false, "restore although the HSM cannot use every key; they stay in the state")
 	flags.BoolVar(&r.replace, "replace", false, "replace the state that the data directory holds")
 	flags.BoolVar(&r.dryRun, "dry-run", false, "check everything, say what would be done and do nothing")
 	flags.StringVar(&r.recoveryFile, "recovery-key", "", "recovery key by which the HSM takes the domain key in")
@@ -163,7 +165,12 @@ func (r *restoring) read(ctx context.Context, cfg *config.File, key *recovery.Ke
 		}
 		return nil, nil, err
 	}
-	defer func() { err = errors.Join(err, module.Close()) }()
+	defer func() {
+		if err == nil {
+			err = checkRestoredKeys(ctx, newLoggerFrom("warn", cfg.Log), module, st, r.acceptUnusable)
+		}
+		err = errors.Join(err, module.Close())
+	}()
 	return node.ReadSnapshot(r.file, func(f *backup.File) ([]byte, error) {
 		if f.Header.Region != cfg.Region || f.Header.Partition != cfg.Partition {
 			return nil, exit.Usage(fmt.Errorf("the snapshot is of region %s of partition %s, the configuration says %s of %s: keys would have other ARNs",

@@ -183,6 +183,12 @@ func (l *lease) importDomain(id hsm.DomainID, export hsm.DomainExport) error {
 		if err = l.importDomainFrom(id, export, p); !errors.Is(err, errForeign) {
 			return err
 		}
+		if p.hash == oaepSHA256 && l.m.usable(oaepSHA1) == nil { // the sender may have nothing better
+			p.hash = oaepSHA1
+			if err = l.importDomainFrom(id, export, p); !errors.Is(err, errForeign) {
+				return err
+			}
+		}
 	}
 	return err
 }

@@ -52,6 +52,7 @@ func (m *Module) Import(ctx context.Context, wrapping hsm.Key, mechanism hsm.Wra
 		s := l.scratch()
 		defer s.drop()
 		j := &importing{lease: l, scratch: s, k: k, private: private, kek: d.wrap, t: t, u: u, hash: h, hybrid: hybrid || way == routeUnder, way: way}
+		j.padded = hsm.IsFromModule(ctx)
 		o, public, err := j.run(encrypted)
 		if err != nil {
 			return hsm.Wrapped{}, err
@@ -72,6 +73,7 @@ type importing struct {
 	hash    oaepHash
 	hybrid  bool
 	way     route
+	padded  bool // the material is another module's, which may have put zeros behind it
 }
 
 // run returns the imported key as an extractable object that the scratch destroys, and the public key of asymmetric ones.

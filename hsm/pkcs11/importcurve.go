@@ -73,6 +73,9 @@ func (j *importing) unwrapHere(block, rest []byte) (pkcs11.ObjectHandle, *public
 	} else if ok != 1 {
 		return 0, nil, errUnwrap
 	}
+	if j.padded {
+		return j.createFrom(hsm.Unpad(j.t, material))
+	}
 	return j.createFrom(material)
 }
 

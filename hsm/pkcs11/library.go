@@ -1,6 +1,7 @@
 package pkcs11
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,7 +119,7 @@ func (l *Library) Open(cfg Config) (hsm.Module, error) {
 // Open loads the library cfg.Module and opens the token; closing the module finalizes the library. Open it once per
 // process and library path: several tokens of one library need Load and Library.Open.
 func Open(cfg Config) (hsm.Module, error) {
-	l, err := Load(cfg.Module, cfg.Logger)
+	l, err := loadWithin(cmp.Or(max(cfg.OpenTimeout, 0), DefaultOpenTimeout), cfg.Module, func() (*Library, error) { return Load(cfg.Module, cfg.Logger) })
 	if err != nil {
 		return nil, err
 	}
@@ -128,6 +129,33 @@ func Open(cfg Config) (hsm.Module, error) {
 	}
 	m.ownsLibrary = true
 	return m, nil
+}
+
+// loadWithin gives up on a library whose initialization hangs, as that of a network HSM can. A
+// library that answers too late is closed.
+func loadWithin(limit time.Duration, path string, load func() (*Library, error)) (*Library, error) {
+	type result struct {
+		l   *Library
+		err error
+	}
+	done, late := make(chan result), make(chan struct{})
+	go func() {
+		l, err := load()
+		select {
+		case done <- result{l, err}:
+		case <-late:
+			if err == nil {
+				_ = l.Close()
+			}
+		}
+	}()
+	select {
+	case r := <-done:
+		return r.l, r.err
+	case <-time.After(limit):
+		close(late)
+		return nil, unavailable(fmt.Errorf("%s was not initialized within %v: check the HSM and its network", path, limit))
+	}
 }
 
 // Close ends the use of the library by this process (C_Finalize). All modules must be closed. It returns an error, and

@@ -121,7 +121,17 @@ func (m *Module) checkSessions() {
 func (m *Module) Info() hsm.Info { return m.info }
 
 // Capabilities returns what the token proved to be able to do when it was opened.
-func (m *Module) Capabilities() hsm.Capabilities { return m.profile.capabilities() }
+func (m *Module) Capabilities() hsm.Capabilities {
+	c := m.profile.capabilities()
+	c.Transport = []hsm.WrapMechanism{}
+	if m.usable(oaepSHA256) == nil {
+		c.Transport = append(c.Transport, hsm.WrapOAEPSHA256)
+	}
+	if m.usable(oaepSHA1) == nil {
+		c.Transport = append(c.Transport, hsm.WrapOAEPSHA1)
+	}
+	return c
+}
 
 // Health reports whether the token answers now: no recovery running, no call hanging, anchor session logged in, random numbers. It also
 // detects a token that went away while nobody used it.

@@ -262,7 +262,7 @@ func (t *trial) tryExactWrap() error {
 		return unsupported("mechanism 0x%x is not AES key wrap with padding (RFC 5649)", t.p.keyWrap)
 	case len(inside) != 28:
 		return t.miss("exact key wrap", errors.New("the token puts zeros behind keys up to a multiple of 8 bytes before it wraps them: "+
-			"not every other module reads RSA, curve and HMAC-224 keys that this one has wrapped"))
+			"the embedded HSM reads them, but not every other module reads RSA, curve and HMAC-224 keys that this one has wrapped"))
 	}
 	return nil
 }

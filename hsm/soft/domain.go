@@ -166,13 +166,23 @@ func (m *Module) openExport(ctx context.Context, id hsm.DomainID, export hsm.Dom
 	if st.transport == nil || len(export.WrapBlock) != st.transport.Size() {
 		return nil, fmt.Errorf("%w: not wrapped for this module's transport key", hsm.ErrIntegrity)
 	}
-	wrapKey, wrapErr := rsa.DecryptOAEP(sha256.New(), nil, st.transport, export.WrapBlock, nil)
-	defer clear(wrapKey)
-	authKey, authErr := rsa.DecryptOAEP(sha256.New(), nil, st.transport, export.AuthBlock, nil)
-	defer clear(authKey)
-	if wrapErr != nil || authErr != nil {
-		return nil, fmt.Errorf("%w: not wrapped for this module's transport key", hsm.ErrIntegrity)
+	for _, mech := range m.caps.Transport {
+		newHash, err := m.transportHash(mech)
+		if err != nil {
+			return nil, err
+		}
+		wrapKey, wrapErr := rsa.DecryptOAEP(newHash(), nil, st.transport, export.WrapBlock, nil)
+		defer clear(wrapKey)
+		authKey, authErr := rsa.DecryptOAEP(newHash(), nil, st.transport, export.AuthBlock, nil)
+		defer clear(authKey)
+		if wrapErr == nil && authErr == nil {
+			return verifiedDomain(id, export, wrapKey, authKey)
+		}
 	}
+	return nil, fmt.Errorf("%w: not wrapped for this module's transport key with a mechanism that it allows (%v)", hsm.ErrIntegrity, m.caps.Transport)
+}
+
+func verifiedDomain(id hsm.DomainID, export hsm.DomainExport, wrapKey, authKey []byte) (*domain, error) {
 	d, err := newDomain(wrapKey, authKey)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", hsm.ErrIntegrity, err)

@@ -32,6 +32,9 @@ func (m *Module) Import(ctx context.Context, wrapping hsm.Key, mech hsm.WrapMech
 		return hsm.Wrapped{}, err
 	}
 	defer clear(material)
+	if hsm.IsFromModule(ctx) {
+		material = hsm.Unpad(t, material)
+	}
 	secret, public, err := checkMaterial(t, material)
 	if err != nil {
 		return hsm.Wrapped{}, fmt.Errorf("%w: %v", hsm.ErrWrongMaterial, err)

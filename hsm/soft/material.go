@@ -163,7 +163,7 @@ func (d *domain) unwrap(mat hsm.Material) ([]byte, error) {
 		// The tag was right, so no module made this blob.
 		return nil, fmt.Errorf("%w: %v", hsm.ErrIntegrity, err)
 	}
-	return secret, nil
+	return hsm.Unpad(mat.Type, secret), nil
 }
 
 // Load unwraps material for use.

@@ -125,6 +125,10 @@ func Open(opts Options) (*Module, error) {
 	}
 	mode := fipsMode()
 	m.caps = capabilities(mode)
+	m.caps.Transport = []hsm.WrapMechanism{hsm.WrapOAEPSHA256}
+	if m.allowSHA1 && mode != "only" {
+		m.caps.Transport = append(m.caps.Transport, hsm.WrapOAEPSHA1)
+	}
 	m.info = hsm.Info{
 		Kind: "embedded", Manufacturer: "Trent", Model: "Go Cryptographic Module " + fips140.Version(),
 		Serial: m.state.serial, Firmware: runtime.Version(), Label: m.state.label, FIPS: mode,

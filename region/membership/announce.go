@@ -63,7 +63,7 @@ func (m *Members) wrapFor(ctx context.Context, row *fsm.Node, again bool) error 
 		if wrappedFor(d, row.ID) != nil && !again {
 			continue
 		}
-		blob, err := m.service.HSM().ExportDomain(ctx, hsm.DomainID(d.ID), to)
+		blob, err := m.exportDomain(ctx, d.ID, to)
 		if err != nil {
 			return fmt.Errorf("wrap domain key version %d for node %s: %w", d.Version, row.ID, err)
 		}

@@ -154,6 +154,9 @@ func (m *Members) planRotation(ctx context.Context, st *fsm.State, in *RotationR
 	if added != nil && st.RecoveryKey(added.Name) != nil {
 		block("recovery key %s is registered already", added.Name)
 	}
+	if keys := m.unwrappable(ctx, st); keys != "" {
+		block("%s", keys)
+	}
 	if !in.DestroyOld {
 		return plan
 	}
@@ -199,7 +202,7 @@ func (m *Members) wrapNew(ctx context.Context, st *fsm.State, body *fsm.BeginRot
 		return err
 	}
 	export := func(name string, to hsm.TransportKey) error {
-		blob, err := m.service.HSM().ExportDomain(ctx, hsm.DomainID(d.ID), to)
+		blob, err := m.exportDomain(ctx, d.ID, to)
 		if err != nil {
 			return fmt.Errorf("wrap the new domain key version for %s: %w", name, err)
 		}

@@ -86,6 +86,9 @@ type joinRequest struct {
 	// HSM is the kind of the node's module; another kind than the leader's needs AllowMixed.
 	HSM        string `json:"hsm"`
 	AllowMixed bool   `json:"allowMixedHsm,omitempty"`
+	// Abilities are compared with the region's keys; a node that cannot serve them all needs AcceptUnusable.
+	Abilities      *abilities `json:"abilities,omitempty"`
+	AcceptUnusable bool       `json:"acceptUnusableKeys,omitempty"`
 }
 
 // joinAnswer is what the node gets.
@@ -141,6 +144,9 @@ func (m *Members) admit(ctx context.Context, in joinRequest) (out joinAnswer, er
 	if in.FeatureLevel < m.node.FeatureLevel() {
 		return out, errors.New("the node runs an older version than the region needs; upgrade it")
 	}
+	if err := m.checkFit(ctx, st, &in); err != nil {
+		return out, err
+	}
 	row := fsm.Node{ID: in.NodeID, Address: in.Address, Transport: in.Transport, Mechanism: in.Mechanism, FeatureLevel: in.FeatureLevel}
 	if err := m.useToken(ctx, &fsm.AdmitNode{Digest: digest, Key: key, Node: row}); err != nil {
 		return out, err
@@ -185,6 +191,8 @@ type Joining struct {
 	// Key is the node's key. To repeat a request whose answer was missed it must be the same.
 	Key        crypto.Signer
 	AllowMixed bool
+	// AcceptUnusable joins although the HSM cannot serve every key of the region.
+	AcceptUnusable bool
 	// Network is the way to the region; nil: TCP.
 	Network transport.Network
 }
@@ -210,6 +218,7 @@ func JoinRegion(ctx context.Context, j Joining) (*Joined, error) {
 	payload, err := json.Marshal(joinRequest{
 		Secret: j.Token.Secret(), NodeID: j.NodeID, Address: j.Address, Region: j.Region, Request: request, Transport: tk.SPKI, Mechanism: uint8(tk.Mechanism),
 		FeatureLevel: fsm.MaxLevel(), HSM: j.HSM.Info().Kind, AllowMixed: j.AllowMixed,
+		Abilities: abilitiesOf(j.HSM), AcceptUnusable: j.AcceptUnusable,
 	})
 	if err != nil {
 		return nil, err

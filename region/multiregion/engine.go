@@ -405,6 +405,9 @@ func (e *Engine) callWithin(ctx context.Context, limit time.Duration, region str
 	if h := st.Home(); h != nil {
 		r.Home = h.Name
 	}
+	if a, ok := e.cfg.Materials.(Accepter); ok && r.Kind.getsKeys() {
+		r.Accepts = a.Accepts(st)
+	}
 	b, err := encode(r)
 	if err != nil {
 		return nil, err

@@ -61,6 +61,8 @@ type request struct {
 	Wanted []Wanted `cbor:"17,keyasint,omitempty"`
 	// Shared of kindMaterials says that the sender takes bundles with a Key. A region that does not know it sends none.
 	Shared bool `cbor:"19,keyasint,omitempty"`
+	// Accepts are the mechanisms with which keys in the answer may be wrapped, best first (Accepter).
+	Accepts []uint8 `cbor:"22,keyasint,omitempty"`
 	// Question of kindAsk, kindDecide and kindPassOn.
 	Question []byte `cbor:"18,keyasint,omitempty"`
 

@@ -27,7 +27,7 @@ func (e *Engine) Serve(ctx context.Context, from string, payload []byte) ([]byte
 	if st, err = e.follows(ctx, st, from, r); err != nil {
 		return nil, err
 	}
-	a, err := e.serve(ctx, st, from, r)
+	a, err := e.serve(context.WithValue(ctx, acceptedKey{}, r.Accepts), st, from, r)
 	if err != nil {
 		return nil, err
 	}

@@ -51,9 +51,14 @@ func NewRegion(t *testing.T, name, clusterID string) *Lab {
 
 // NewRegionWith is NewRegion with more to say of its first node.
 func NewRegionWith(t *testing.T, name string, cc cluster.Config) *Lab {
+	return NewRegionOn(t, name, cc, (&Lab{T: t}).Token("n1"))
+}
+
+// NewRegionOn is NewRegionWith for a first node with a given HSM.
+func NewRegionOn(t *testing.T, name string, cc cluster.Config, module hsm.Module) *Lab {
 	l := &Lab{T: t, Region: name}
 	clusterID := cc.ClusterID
-	first := l.Prepare("n1", l.Token("n1"))
+	first := l.Prepare("n1", module)
 	cc.Bootstrap = true
 	l.Open(first, cc, nil)
 	l.Until("the first node leads", func() bool { _, ok := first.Node.Leading(); return ok })
@@ -206,7 +211,13 @@ func (l *Lab) Joining(n *Node, via *Node) membership.Joining {
 func (l *Lab) Join(id string, via *Node, module hsm.Module) *Node {
 	l.T.Helper()
 	n := l.Prepare(id, module)
-	joined, err := membership.JoinRegion(l.Ctx(), l.Joining(n, via))
+	return l.JoinWith(n, l.Joining(n, via))
+}
+
+// JoinWith is Join for a prepared node.
+func (l *Lab) JoinWith(n *Node, j membership.Joining) *Node {
+	l.T.Helper()
+	joined, err := membership.JoinRegion(l.Ctx(), j)
 	if err != nil {
 		l.T.Fatal(err)
 	}

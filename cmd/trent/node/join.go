@@ -23,6 +23,11 @@ const joinKeyFile = "cluster-join.key"
 
 // Join makes this machine a node of a region. The HSM must be open, and the data directory must exist and contain no node.
 func Join(ctx context.Context, cfg *config.File, outside Outside, token transport.JoinToken, via string, mixed bool) error {
+	return JoinWith(ctx, cfg, outside, membership.Joining{Token: token, Via: via, AllowMixed: mixed})
+}
+
+// JoinWith is Join with all the operator's choices in j. It fills in what describes the node.
+func JoinWith(ctx context.Context, cfg *config.File, outside Outside, j membership.Joining) error {
 	raftDir := filepath.Join(cfg.DataDir, "raft")
 	id, err := nodeID(cfg)
 	if err != nil {
@@ -32,10 +37,8 @@ func Join(ctx context.Context, cfg *config.File, outside Outside, token transpor
 	if err != nil {
 		return fmt.Errorf("the node's key: %w", err)
 	}
-	joined, err := membership.JoinRegion(ctx, membership.Joining{
-		Token: token, Via: via, NodeID: id, Address: clusterAddress(cfg), Region: cfg.Region, HSM: outside.HSM, Key: key, AllowMixed: mixed,
-		Network: outside.Network,
-	})
+	j.NodeID, j.Address, j.Region, j.HSM, j.Key, j.Network = id, clusterAddress(cfg), cfg.Region, outside.HSM, key, outside.Network
+	joined, err := membership.JoinRegion(ctx, j)
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}

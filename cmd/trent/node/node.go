@@ -335,6 +335,11 @@ func (n *Node) Work() {
 
 // Close ends the node, last opened first. It can be called on a node that is half open.
 func (n *Node) Close(ctx context.Context) {
+	if _, ok := ctx.Deadline(); !ok { // the audit log waits for its last signature, which a failing HSM never makes
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, 30*time.Second)
+		defer cancel()
+	}
 	n.stopping.Store(true)
 	n.end()
 	if n.regions != nil {

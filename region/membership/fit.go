@@ -1,0 +1,106 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/region"
+)
+
+// listedKeys is how many keys a refusal names, so that it fits into the answer to a join.
+const listedKeys = 200
+
+// abilities is what the HSM of a joining node can do. Release 0.2.0 does not send it.
+type abilities struct {
+	Keys      []keyAbility        `json:"keys"`
+	Transport []hsm.WrapMechanism `json:"transport"`
+}
+
+type keyAbility struct {
+	hsm.KeyUse
+	Algorithms []hsm.Algorithm
+}
+
+func abilitiesOf(module hsm.Module) *abilities {
+	caps := module.Capabilities()
+	a := &abilities{Transport: caps.Transport}
+	for use, algorithms := range caps.Keys {
+		a.Keys = append(a.Keys, keyAbility{use, algorithms})
+	}
+	return a
+}
+
+// checkFit refuses a node whose HSM cannot get the domain key from this one, or cannot do with the
+// region's keys what this one can. It changes nothing, so the join token stays valid.
+func (m *Members) checkFit(ctx context.Context, st *fsm.State, in *joinRequest) error {
+	if in.Abilities == nil {
+		return nil
+	}
+	own, other := m.service.HSM().Capabilities(), hsm.Capabilities{Keys: map[hsm.KeyUse][]hsm.Algorithm{}, Transport: in.Abilities.Transport}
+	for _, k := range in.Abilities.Keys {
+		other.Keys[k.KeyUse] = k.Algorithms
+	}
+	both := func(mech hsm.WrapMechanism) bool { return own.CanTransport(mech) && other.CanTransport(mech) }
+	if len(in.Transport) > 0 && !both(hsm.WrapMechanism(in.Mechanism)) && !both(hsm.WrapOAEPSHA1) {
+		return fmt.Errorf("the HSMs have no mechanism for the domain key that both allow (the leader's: %v, the node's: %v); "+
+			"if one has OAEP with SHA-1 only, set allow_oaep_sha1_transport on this node and on all nodes of the region", own.Transport, other.Transport)
+	}
+	keys, err := region.UnusableKeys(st, func(mat hsm.Material) (string, error) {
+		use := hsm.KeyUse{Type: mat.Type, Usage: mat.Usage}
+		lacks := slices.DeleteFunc(slices.Clone(own.Keys[use]), func(a hsm.Algorithm) bool { return other.CanUse(mat.Type, mat.Usage, a) })
+		switch {
+		case len(lacks) == 0:
+			return "", ctx.Err()
+		case !other.Can(mat.Type, mat.Usage):
+			return region.NoSuchKeys, nil
+		}
+		return fmt.Sprintf("the HSM lacks %v", lacks), nil
+	})
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	if in.AcceptUnusable {
+		m.log.Warn("a node joins whose HSM cannot serve all keys", "node", in.NodeID, "keys", len(keys))
+		return nil
+	}
+	return fmt.Errorf("the node's HSM cannot serve these keys of the region:%s\nUse an HSM that can ('trent operator hsm' says what this one lacks), "+
+		"or join with --accept-unusable-keys and keep a node that serves them", region.ListUnusable(keys, listedKeys))
+}
+
+// unwrappable says which keys this node's HSM cannot move to a new domain key version, "" if none.
+func (m *Members) unwrappable(ctx context.Context, st *fsm.State) string {
+	module := m.service.HSM()
+	caps := module.Capabilities()
+	keys, err := region.UnusableKeys(st, func(mat hsm.Material) (string, error) {
+		if caps.Can(mat.Type, mat.Usage) {
+			return "", nil
+		}
+		// The embedded HSM rewraps even what its FIPS mode does not let it use.
+		if _, err := module.Rewrap(ctx, mat, mat.Domain); errors.Is(err, hsm.ErrUnsupported) {
+			return region.NoSuchKeys, nil
+		}
+		return "", nil
+	})
+	switch {
+	case err != nil:
+		return err.Error()
+	case len(keys) == 0:
+		return ""
+	}
+	return "the leader's HSM cannot wrap these keys under a new version; rotate while a node leads whose HSM can:" + region.ListUnusable(keys, listedKeys)
+}
+
+// exportDomain wraps a domain key version for a node or a recovery key, with the mechanism that it
+// names. An HSM that lacks that one uses SHA-1 if its operator allows it; the receiver imports the
+// result only if its own operator does too.
+func (m *Members) exportDomain(ctx context.Context, id string, to hsm.TransportKey) ([]byte, error) {
+	module := m.service.HSM()
+	if caps := module.Capabilities(); !caps.CanTransport(to.Mechanism) && caps.CanTransport(hsm.WrapOAEPSHA1) {
+		to.Mechanism = hsm.WrapOAEPSHA1
+	}
+	return module.ExportDomain(ctx, hsm.DomainID(id), to)
+}
