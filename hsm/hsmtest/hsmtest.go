@@ -102,6 +102,7 @@ var suiteTests = []struct {
 	{"Encrypt", testEncrypt},
 	{"Agree", testAgree},
 	{"Encapsulate", testEncapsulate},
+	{"Fresh", testFresh},
 	{"Import", testImport},
 	{"ImportOpenSSL", testImportOpenSSL},
 	{"ImportRefusals", testImportRefusals},

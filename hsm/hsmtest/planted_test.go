@@ -26,6 +26,8 @@ var planted = map[string]struct {
 	"context ignored":    {"Context", func(m hsm.Module) hsm.Module { return &patient{m} }},
 	"any transport key":  {"ExportRefusals", func(m hsm.Module) hsm.Module { return &generous{m} }},
 	"second creation":    {"Domains", func(m hsm.Module) hsm.Module { return &forgetful{m} }},
+	"one shared secret":  {"Fresh", func(m hsm.Module) hsm.Module { return &repetitive{m} }},
+	"half random":        {"Fresh", func(m hsm.Module) hsm.Module { return &halfRandom{m} }},
 	"reserved label":     {"DomainPRF", func(m hsm.Module) hsm.Module { return &open{m} }},
 }
 
@@ -165,4 +167,33 @@ func (m *open) DomainPRF(ctx context.Context, id hsm.DomainID, label string, inp
 		label = "harmless"
 	}
 	return m.Module.DomainPRF(ctx, id, label, input)
+}
+
+type repetitive struct{ hsm.Module }
+
+func (m *repetitive) Load(ctx context.Context, mat hsm.Material) (hsm.Key, error) {
+	k, err := m.Module.Load(ctx, mat)
+	return wrapKey(k, err, func(k hsm.Key) hsm.Key { return &repetitiveKey{Key: k} })
+}
+
+type repetitiveKey struct {
+	hsm.Key
+	secret, ciphertext []byte
+}
+
+func (k *repetitiveKey) Encapsulate(ctx context.Context) (_, _ []byte, err error) {
+	if k.secret == nil {
+		k.secret, k.ciphertext, err = hsm.Encapsulate(ctx, k.Key)
+	}
+	return k.secret, k.ciphertext, err
+}
+
+func (k *repetitiveKey) Decapsulate(ctx context.Context, ciphertext []byte) ([]byte, error) {
+	return hsm.Decapsulate(ctx, k.Key, ciphertext)
+}
+
+type halfRandom struct{ hsm.Module }
+
+func (m *halfRandom) Random(ctx context.Context, b []byte) error {
+	return m.Module.Random(ctx, b[:min(len(b), 512)])
 }

@@ -16,7 +16,7 @@ import (
 var softHSMTests = []string{
 	"Describe", "Capabilities", "Unclaimed", "Domains", "DomainsDurable", "DomainPRF", "ExportRefusals", "ExportImport",
 	"Transport", "Marks", "Generate", "Integrity", "Rewrap", "DeriveKey", "MAC", "Sign", "SignOpenSSL", "VerifyForeign", "Encrypt",
-	"Agree", "Import", "ImportOpenSSL", "ImportRefusals", "Wycheproof", "WrongUsage", "Destroy", "Close", "Context",
+	"Agree", "Fresh", "Import", "ImportOpenSSL", "ImportRefusals", "Wycheproof", "WrongUsage", "Destroy", "Close", "Context",
 	"Concurrency",
 }
 
