@@ -68,6 +68,9 @@ var order = []struct {
 	{"internal/iamfile", []string{"internal/iamclient", "cmd/trent/exit", "cmd/trent/textfile"}, "export and import are clients of IAM"},
 	{"internal/dev", []string{"internal/node", "internal/clientenv", "internal/seed", "internal/terminal", "cmd/trent", "api", "region", "cluster", "fsm", "hsm"}, "running nodes needs no command line"},
 	{"internal/cli/admin", []string{"internal/operator", "internal/cli", "internal/iamclient", "cmd/trent", "api/sigv4"}, "the client of the operator API knows no server"},
+	{"internal/setup", []string{"internal/node", "internal/terminal", "cmd/trent", "region", "cluster"}, "preparing a node needs no command line"},
+	{"internal/restore", []string{"internal/node", "internal/terminal", "cmd/trent", "api/audit", "region", "cluster", "fsm", "hsm"}, "a restore needs no command line"},
+	{"internal/pod", []string{"internal/setup", "internal/operator", "cmd/trent", "region", "cluster"}, "pods do what operators would, without a command line"},
 	{"internal/cli", []string{"internal", "cmd/trent", "api", "region", "cluster", "fsm", "hsm"}, "commands parse and print: they may use everything, and only main uses them"},
 	{"cmd", []string{"internal", "api", "region", "cluster", "fsm", "hsm"}, "the composition root may know everything"},
 }

@@ -54,7 +54,7 @@ func auditVerifyCommand() *cobra.Command {
 				return err
 			}
 			if r.Segments == 0 && r.OK() { // and no head says that there should be any
-				return cli.NoLogError(args[0])
+				return node.NoLogError(args[0])
 			}
 			if check == nil && r.HeadsChecked > 0 {
 				fmt.Fprintln(cmd.ErrOrStderr(), "signatures were not checked: there is no "+node.AuditKeyFile+" next to the log; give it with --audit-key")
@@ -95,7 +95,7 @@ func auditSearchCommand() *cobra.Command {
 			}
 			if len(page.Entries) == 0 {
 				if end, err := audit.End(args[0]); err != nil || end == (audit.Position{}) {
-					return errors.Join(err, cli.NoLogError(args[0]))
+					return errors.Join(err, node.NoLogError(args[0]))
 				}
 			}
 			for _, e := range page.Entries {

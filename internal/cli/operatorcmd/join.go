@@ -2,7 +2,6 @@ package operatorcmd
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +15,8 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/setup"
 	"github.com/trentkms/trent/region/membership"
 )
 
@@ -29,7 +29,7 @@ func joinCommand() *cobra.Command {
 		Long: "Make this node a node of an existing region. It needs a token of 'trent operator join-token create' and the cluster\n" +
 			"address of any node of the region, or of a TCP load balancer before them. Start the node with 'trent server' afterwards:\n" +
 			"it catches up and gets its vote by itself.",
-		Args: arguments(cobra.NoArgs),
+		Args: cli.Arguments(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(path)
 			if err != nil {
@@ -44,10 +44,10 @@ func joinCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
-			if err := protectProcess(); err != nil {
+			if err := cli.ProtectProcess(); err != nil {
 				return err
 			}
-			if err := joinRegion(cmd.Context(), cfg, membership.Joining{Token: t, Via: via, AllowMixed: mixed, AcceptUnusable: unusable}); err != nil {
+			if err := setup.Join(cmd.Context(), cfg, membership.Joining{Token: t, Via: via, AllowMixed: mixed, AcceptUnusable: unusable}); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "This node belongs to region %s now. %s\n", cfg.Region, startHint)
@@ -87,29 +87,4 @@ func readToken(token, file string, stdin io.Reader) (t transport.JoinToken, err 
 	}
 	defer clear(text)
 	return transport.ParseJoinToken(string(bytes.TrimSpace(text)))
-}
-
-// joinRegion joins a region and prepares the data directory for trent server. It can be repeated after a failure.
-func joinRegion(ctx context.Context, cfg *config.File, j membership.Joining) error {
-	if cfg.Cluster == nil {
-		return exit.Usage(errors.New("the configuration has no cluster block; a node of several needs one"))
-	}
-	raftDir := filepath.Join(cfg.DataDir, "raft")
-	exists, err := cluster.HasNode(raftDir)
-	if err != nil {
-		return err
-	}
-	if exists {
-		return exit.Usage(fmt.Errorf("%s holds a node already; to join as a new node, set data_dir to a new directory and keep this one, which may hold the HSM", cfg.DataDir))
-	}
-	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
-		return fmt.Errorf("data directory: %w", err)
-	}
-	module, err := node.OpenHSM(cfg, true, newLoggerFrom("warn", cfg.Log))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = module.Close() }()
-	defer warnOfOwner(cfg, newLogger(cfg.Log))
-	return node.JoinWith(ctx, cfg, node.Outside{HSM: module}, j)
 }

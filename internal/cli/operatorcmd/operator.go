@@ -3,13 +3,10 @@
 package operatorcmd
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,12 +14,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cluster"
-	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/setup"
 	"github.com/trentkms/trent/internal/terminal"
 )
 
@@ -31,16 +28,6 @@ func Command() *cobra.Command {
 	return cli.Group("operator", "Set up and manage a node", initCommand(), accountCommand(), joinCommand(), joinTokenCommand(), envCommand(), checkCommand(), membersCommand(), nodesCommand(), removeCommand(), stepDownCommand(),
 		setBackTimeCommand(), statusCommand(), snapshotCommand(), hsmCommand(), quotasCommand(), guardrailCommand(), rotateCommand(), recoveryKeyCommand(), operatorsCommand(), confirmationsCommand(), xksCommand(), recoverCommand(), debugCommand(),
 		federateCommand(), unfederateCommand(), regionsCommand(), regionCommand(), podCommand())
-}
-
-// initResult is the output of operator init. The secret is shown once and stored sealed.
-type initResult struct {
-	ClusterID       string `json:"clusterId"`
-	NodeID          string `json:"nodeId"`
-	Region          string `json:"region"`
-	Account         string `json:"account"`
-	AccessKeyID     string `json:"accessKeyId"`
-	SecretAccessKey string `json:"secretAccessKey"`
 }
 
 func initCommand() *cobra.Command {
@@ -60,15 +47,18 @@ func initCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
+			if err := cli.ProtectProcess(); err != nil {
+				return err
+			}
 			if ifNew {
 				if exists, err := cluster.HasNode(filepath.Join(cfg.DataDir, "raft")); err != nil || exists {
 					return err
 				}
 			}
 			if credentials != "" {
-				return initInto(cmd.Context(), cfg, credentials)
+				return setup.InitInto(cmd.Context(), cfg, credentials)
 			}
-			return runInit(cmd.Context(), cfg, cmd.OutOrStdout(), form)
+			return setup.Init(cmd.Context(), cfg, func(r setup.Region) error { return printInit(cmd.OutOrStdout(), form, r) })
 		},
 	}
 	cmd.Flags().StringVar(&path, "config", "", config.Usage)
@@ -78,64 +68,10 @@ func initCommand() *cobra.Command {
 	return cmd
 }
 
-// initInto creates the region and writes the output of init to a file. Standard output, which may be logged, then contains no secret.
-func initInto(ctx context.Context, cfg *config.File, file string) error {
-	var out bytes.Buffer
-	defer func() { clear(out.Bytes()) }()
-	if err := runInit(ctx, cfg, &out, cli.FormatJSON); err != nil {
-		return err
-	}
-	return durable.WriteFile(file, out.Bytes())
-}
-
-func runInit(ctx context.Context, cfg *config.File, out io.Writer, form cli.Format) error {
-	if err := cli.ProtectProcess(); err != nil {
-		return err
-	}
-	exists, err := cluster.HasNode(filepath.Join(cfg.DataDir, "raft"))
-	if err != nil {
-		return err
-	}
-	if c, err := net.Dial("unix", cfg.AdminSocket); exists && err == nil {
-		_ = c.Close()
-		return exit.Held(fmt.Errorf("a node runs with %s, so region %s exists already: 'trent operator status' shows the node. Further nodes join the region: "+
-			"'trent operator join-token create' on this one makes a token for 'trent operator join' on the other; another region needs a data_dir of its own",
-			cfg.DataDir, cfg.Region))
-
-	}
-	n, err := node.Open(cfg, terminal.NewLoggerFrom("error", cfg.Log), !exists)
-	if err != nil {
-		return err
-	}
-	defer n.Close(context.Background())
-	ctx, cancel := context.WithTimeout(ctx, node.StartTimeout)
-	defer cancel()
-	if err := n.Readable(ctx); err != nil {
-		return err
-	}
-	st, err := n.Service().View(ctx)
-	if err != nil {
-		return err
-	}
-	if r := st.Region(); r != nil {
-		return exit.Held(fmt.Errorf("%s already holds region %s (cluster %s): start it with 'trent server', or set data_dir to a new directory for another region",
-			cfg.DataDir, r.Name, r.ClusterID))
-
-	}
-	id, secret := node.NewCredentials()
-	defer clear(secret)
-	if err := n.Initialize(ctx, cfg.Account, id, secret); err != nil {
-		return err
-	}
-	ids := n.Cluster().Identity()
-	warnOfOwner(cfg, terminal.NewLogger(cfg.Log))
-	return printInit(out, form, initResult{ids.ClusterID, ids.NodeID, cfg.Region, cfg.Account, id, string(secret)})
-}
-
 // startHint says how a new node starts.
 const startHint = "Start the node with 'systemctl enable --now trent' if a package installed it, otherwise with 'trent server' and the same --config."
 
-func printInit(out io.Writer, form cli.Format, r initResult) error {
+func printInit(out io.Writer, form cli.Format, r setup.Region) error {
 	if form == cli.FormatJSON {
 		return json.NewEncoder(out).Encode(r)
 	}

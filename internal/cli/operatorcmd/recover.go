@@ -2,7 +2,6 @@ package operatorcmd
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,32 +13,12 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/operator"
-	"github.com/trentkms/trent/internal/terminal"
-	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/internal/restore"
 )
 
 func recoverCommand() *cobra.Command {
 	return cli.Group("recover", "Recover from a lost majority or lost root credentials, on the node's own machine", recoverQuorumCommand(), recoverRootCommand())
-}
-
-// quorumReport is what recover quorum says.
-type quorumReport struct {
-	Region     string `json:"region"`
-	OldCluster string `json:"oldCluster"`
-	ClusterID  string `json:"clusterId,omitempty"` // empty in a dry run
-	NodeID     string `json:"nodeId"`
-	LastIndex  uint64 `json:"lastIndex"`
-	Term       uint64 `json:"term"`
-	Accounts   int    `json:"accounts"`
-	Keys       int    `json:"keys"`
-	// Left are the nodes of the old cluster, which the new one does not have.
-	Left []string `json:"left"`
-	Kept string   `json:"kept,omitempty"` // where the old state is
-	// Reissued are the listeners whose certificates the region's own authority issues, which is a new one.
-	Reissued []string `json:"reissued,omitempty"`
-	DryRun   bool     `json:"dryRun,omitempty"`
 }
 
 func recoverQuorumCommand() *cobra.Command {
@@ -61,7 +40,7 @@ func recoverQuorumCommand() *cobra.Command {
 			if err := cli.ProtectProcess(); err != nil {
 				return err
 			}
-			r, err := recoverQuorum(cmd.Context(), cfg, dryRun, yes)
+			r, err := restore.Quorum(cmd.Context(), cfg, dryRun, yes)
 			if err != nil {
 				return err
 			}
@@ -78,7 +57,7 @@ func recoverQuorumCommand() *cobra.Command {
 	return cmd
 }
 
-func printQuorum(out io.Writer, r *quorumReport) error {
+func printQuorum(out io.Writer, r *restore.QuorumReport) error {
 	_, err := fmt.Fprintf(out, "region %s, cluster %s\nnode %s: term %d, last index %d; %s, %s\nother nodes of the old cluster: %s\n",
 		r.Region, r.OldCluster, r.NodeID, r.Term, r.LastIndex, cli.Count(r.Accounts, "account"), cli.Count(r.Keys, "key"), cmp.Or(strings.Join(r.Left, ", "), "none"))
 	if r.DryRun {
@@ -90,16 +69,6 @@ func printQuorum(out io.Writer, r *quorumReport) error {
 	return errors.Join(err, e)
 }
 
-// reissued returns the listeners whose certificates the region's own authority issues.
-func reissued(cfg *config.File) (names []string) {
-	for i := range cfg.Listeners {
-		if cfg.Listeners[i].Issued {
-			names = append(names, cfg.Listeners[i].Name)
-		}
-	}
-	return names
-}
-
 // newAuthority says what the certificate authority of a new cluster means for clients.
 func newAuthority(reissued []string) string {
 	if len(reissued) == 0 {
@@ -107,50 +76,6 @@ func newAuthority(reissued []string) string {
 	}
 	return fmt.Sprintf("The region has a new certificate authority, which issues the certificates of these listeners: %s.\n"+
 		"Clients that trusted the old one need what 'trent operator env' prints once the node runs.", strings.Join(reissued, ", "))
-}
-
-func recoverQuorum(ctx context.Context, cfg *config.File, dryRun, yes bool) (*quorumReport, error) {
-	st, on, err := node.LoadStopped(cfg, dryRun || !yes)
-	if err != nil {
-		return nil, err
-	}
-	g := st.Region()
-	if g == nil {
-		return nil, errors.New("the node holds no region")
-	}
-	r := &quorumReport{Region: g.Name, OldCluster: on.Identity.ClusterID, NodeID: on.Identity.NodeID, LastIndex: on.LastIndex, Term: on.Term, Left: []string{}, DryRun: dryRun}
-	for a := range st.Accounts("") {
-		r.Accounts++
-		for range st.Keys(a.ID, "") {
-			r.Keys++
-		}
-	}
-	_, servers := st.Config()
-	for _, s := range servers.Servers {
-		if string(s.ID) != r.NodeID {
-			r.Left = append(r.Left, fmt.Sprintf("%s (%s)", s.ID, s.Address))
-		}
-	}
-	switch {
-	case dryRun:
-		return r, nil
-	case !yes:
-		others := "there is no other node"
-		if len(r.Left) > 0 {
-			others = "these nodes must never run again: " + strings.Join(r.Left, ", ")
-		}
-		return nil, exit.Held(fmt.Errorf("a new cluster begins with what node %s has (term %d, last index %d), and %s. Confirm with --yes",
-			r.NodeID, r.Term, r.LastIndex, others))
-
-	}
-	b := &node.Birth{Config: cfg, Log: terminal.NewLoggerFrom("warn", cfg.Log), State: st, Event: region.OperatorEvent{Name: "RecoverQuorum", Details: []region.Note{
-		{Name: "oldCluster", Value: r.OldCluster}, {Name: "lastIndex", Value: fmt.Sprint(r.LastIndex)}, {Name: "lost", Value: strings.Join(r.Left, ", ")},
-	}}}
-	if err := b.Run(ctx); err != nil {
-		return nil, fmt.Errorf("recover: %w (what was there before is untouched)", err)
-	}
-	r.ClusterID, r.Kept, r.Reissued = b.Rein.ClusterID, b.Kept, reissued(cfg)
-	return r, nil
 }
 
 func recoverRootCommand() *cobra.Command {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/restore"
 )
 
 // TestNewClusterNamesItsAuthority: whoever begins a new cluster is told that it has another certificate authority, and what clients need.
@@ -18,12 +20,12 @@ func TestNewClusterNamesItsAuthority(t *testing.T) {
 		{"from files", []config.Listener{{Name: "api", CertFile: "cert.pem"}}, "Clients need nothing new"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			names := reissued(&config.File{Listeners: c.listeners})
+			names := restore.Reissued(&config.File{Listeners: c.listeners})
 			var recovered, restored strings.Builder
-			if err := printQuorum(&recovered, &quorumReport{ClusterID: "new", Reissued: names}); err != nil {
+			if err := printQuorum(&recovered, &restore.QuorumReport{ClusterID: "new", Reissued: names}); err != nil {
 				t.Fatal(err)
 			}
-			if err := (&restoring{}).print(&restored, &restoreReport{Snapshot: &snapshotReport{}, ClusterID: "new", Reissued: names}); err != nil {
+			if err := printRestore(&restored, cli.FormatText, &restore.Report{Snapshot: &restore.Snapshot{}, ClusterID: "new", Reissued: names}); err != nil {
 				t.Fatal(err)
 			}
 			for command, text := range map[string]string{"recover quorum": recovered.String(), "snapshot restore": restored.String()} {

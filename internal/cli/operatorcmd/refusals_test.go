@@ -20,6 +20,8 @@ import (
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/restore"
+	"github.com/trentkms/trent/internal/setup"
 	"github.com/trentkms/trent/region/membership"
 )
 
@@ -103,7 +105,7 @@ func TestPrintSnapshot(t *testing.T) {
 		want string
 	}{{nil, "wrapped for nobody: an HSM that holds it is needed\n"}, {[]string{"n1", "n2"}, "wrapped for n1, n2\n"}} {
 		var out bytes.Buffer
-		if err := printSnapshot(&out, &snapshotReport{DomainKeys: []snapshotDomain{{Version: 1, ID: "d", WrappedFor: c.who}}}); err != nil || !strings.Contains(out.String(), c.want) {
+		if err := printSnapshot(&out, &restore.Snapshot{DomainKeys: []restore.DomainKey{{Version: 1, ID: "d", WrappedFor: c.who}}}); err != nil || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%q, %v", out.String(), err)
 		}
 	}
@@ -112,8 +114,7 @@ func TestPrintSnapshot(t *testing.T) {
 // TestPrintChanges: the list of a restore has no gaps for changes without a request, and says what comes back from other regions.
 func TestPrintChanges(t *testing.T) {
 	var out bytes.Buffer
-	r := &restoring{format: cli.FormatText}
-	if err := r.print(&out, &restoreReport{Snapshot: &snapshotReport{}, Lost: []trailChange{
+	if err := printRestore(&out, cli.FormatText, &restore.Report{Snapshot: &restore.Snapshot{}, Lost: []restore.Change{
 		{Event: "SynchronizeIdentities", Request: []byte("null")},
 		{Event: "CreateUser", Principal: "arn:p", Request: []byte(`{"userName":"ann"}`)},
 	}}); err != nil {
@@ -133,7 +134,7 @@ func TestInitOfARunningNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	err := runInit(t.Context(), s.File, &out, cli.FormatText)
+	err := setup.Init(t.Context(), s.File, func(r setup.Region) error { return printInit(&out, cli.FormatText, r) })
 	if err == nil || exit.Code(err) != exit.CodeHeld || out.Len() > 0 {
 		t.Fatalf("%v, exit code %d, %s", err, exit.Code(err), out.String())
 	}

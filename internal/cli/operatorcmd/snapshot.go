@@ -17,40 +17,43 @@ import (
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/recovery"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/restore"
+	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region"
 )
 
 func snapshotCommand() *cobra.Command {
-	return group("snapshot", "Save, inspect, verify and restore the region's state",
+	return cli.Group("snapshot", "Save, inspect, verify and restore the region's state",
 		snapshotSaveCommand(), snapshotReadCommand("inspect", "Show the contents of a snapshot", true),
 		snapshotReadCommand("verify", "Read a whole snapshot, decrypt it and check it", false), snapshotRestoreCommand())
 }
 
 func snapshotSaveCommand() *cobra.Command {
-	var f adminFlags
+	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "save FILE", Short: "Save the region's state to a new file, encrypted, and verify the file", Args: arguments(cobra.ExactArgs(1)),
+		Use: "save FILE", Short: "Save the region's state to a new file, encrypted, and verify the file", Args: cli.Arguments(cobra.ExactArgs(1)),
 		Long: "Save the region's state to a new file, encrypted, and verify the file. It contains every change that was acknowledged before.\n" +
 			"Opening it needs an HSM with the domain key, or a recovery key that was registered when it was taken; key material in\n" +
 			"it is additionally wrapped under the domain key.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.saveSnapshot(cmd.Context(), args[0]); err != nil {
+			if err := saveSnapshot(cmd.Context(), &f, args[0]); err != nil {
 				return err
 			}
 			// A node on another machine does not reveal the file key.
-			r, err := (&snapshotSource{adminFlags: f, digestOnly: f.remote() != ""}).report(cmd, args[0])
+			r, err := (&snapshotSource{Flags: f, digestOnly: f.Remote() != ""}).report(cmd, args[0])
 			if err != nil {
 				return errors.Join(fmt.Errorf("the file was written but cannot be verified: %w", err), os.Remove(args[0]))
 			}
-			if warning := node.SnapshotWarning(r.header, len(r.Nodes)); warning != "" {
-				_ = say(cmd.ErrOrStderr(), "WARNING: %s.\n", warning)
+			if warning := r.Warning(); warning != "" {
+				_ = terminal.Say(cmd.ErrOrStderr(), "WARNING: %s.\n", warning)
 			}
-			return f.print(cmd.OutOrStdout(), r, func(w io.Writer) error {
-				what := count(r.Keys, "key")
+			return f.Print(cmd.OutOrStdout(), r, func(w io.Writer) error {
+				what := cli.Count(r.Keys, "key")
 				if !r.Decrypted {
 					what = "digest only"
 				}
@@ -59,12 +62,12 @@ func snapshotSaveCommand() *cobra.Command {
 			})
 		},
 	}
-	f.add(cmd)
+	f.Add(cmd)
 	return cmd
 }
 
 // saveSnapshot writes the node's snapshot to a new file, which has a temporary name until it is complete.
-func (f *adminFlags) saveSnapshot(ctx context.Context, path string) error {
+func saveSnapshot(ctx context.Context, f *admin.Flags, path string) error {
 	from, err := operator.SaveSnapshot.Open(ctx, f, operator.None{})
 	if err != nil {
 		return err
@@ -84,66 +87,9 @@ func (f *adminFlags) saveSnapshot(ctx context.Context, path string) error {
 	return errors.Join(err, os.Remove(to.Name()))
 }
 
-// snapshotReport is the output of snapshot inspect. The counts are set if the file could be decrypted.
-type snapshotReport struct {
-	Region      string           `json:"region"`
-	ClusterID   string           `json:"clusterId"`
-	Index       uint64           `json:"index"`
-	RegionTime  time.Time        `json:"regionTime"`
-	CreatedAt   time.Time        `json:"createdAt"`
-	Program     string           `json:"program"`
-	SealedUnder uint32           `json:"sealedUnder"`
-	DomainKeys  []snapshotDomain `json:"domainKeys"`
-	Decrypted   bool             `json:"decrypted"`
-	Digest      string           `json:"digest,omitempty"`
-	Accounts    int              `json:"accounts,omitempty"`
-	Keys        int              `json:"keys,omitempty"`
-	Grants      int              `json:"grants,omitempty"`
-	Nodes       []string         `json:"nodes,omitempty"`
-
-	header *backup.Header
-}
-
-// snapshotDomain is a domain key version that the snapshot needs, and for whom the snapshot contains it wrapped.
-type snapshotDomain struct {
-	Version    uint32   `json:"version"`
-	ID         string   `json:"id"`
-	WrappedFor []string `json:"wrappedFor"`
-}
-
-func headerReport(h *backup.Header) *snapshotReport {
-	r := &snapshotReport{
-		Region: h.Region, ClusterID: h.ClusterID, Index: h.Index, RegionTime: time.UnixMilli(h.RegionTime).UTC(), CreatedAt: time.UnixMilli(h.CreatedAt).UTC(),
-		Program: h.Program, SealedUnder: h.SealedUnder, header: h,
-	}
-	for _, d := range h.DomainKeys {
-		row := snapshotDomain{Version: d.Version, ID: d.ID, WrappedFor: []string{}}
-		for _, w := range d.Wrapped {
-			row.WrappedFor = append(row.WrappedFor, w.Name)
-		}
-		r.DomainKeys = append(r.DomainKeys, row)
-	}
-	return r
-}
-
-func (r *snapshotReport) count(st *fsm.State) {
-	r.Decrypted, r.Digest = true, fmt.Sprintf("%x", fsm.Hash(st))
-	for a := range st.Accounts("") {
-		r.Accounts++
-		for k := range st.Keys(a.ID, "") {
-			r.Keys++
-			r.Grants += int(k.GrantCount)
-		}
-	}
-	_, cfg := st.Config()
-	for _, s := range cfg.Servers {
-		r.Nodes = append(r.Nodes, string(s.ID))
-	}
-}
-
 // snapshotSource is a snapshot and what can open it.
 type snapshotSource struct {
-	adminFlags
+	admin.Flags
 	recoveryFile, passphrase string
 	digestOnly               bool
 }
@@ -154,37 +100,15 @@ func (s *snapshotSource) keyFlags(cmd *cobra.Command) {
 }
 
 // report reads and checks a whole file.
-func (s *snapshotSource) report(cmd *cobra.Command, path string) (*snapshotReport, error) {
+func (s *snapshotSource) report(cmd *cobra.Command, path string) (*restore.Snapshot, error) {
 	if s.digestOnly {
-		return checkDigest(path)
+		return restore.CheckDigest(path)
 	}
 	key, err := readRecoveryKey(s.recoveryFile, s.passphrase, cmd.InOrStdin())
 	if err != nil {
 		return nil, err
 	}
-	h, st, err := node.ReadSnapshot(path, func(f *backup.File) ([]byte, error) { return s.openKey(cmd.Context(), f, key) })
-	if err != nil {
-		return nil, err
-	}
-	r := headerReport(h)
-	r.count(st)
-	return r, nil
-}
-
-func checkDigest(path string) (*snapshotReport, error) {
-	from, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = from.Close() }()
-	f, err := backup.Open(from)
-	if err == nil {
-		err = f.Check()
-	}
-	if err != nil {
-		return nil, err
-	}
-	return headerReport(&f.Header), nil
+	return restore.Inspect(path, func(f *backup.File) ([]byte, error) { return s.openKey(cmd.Context(), f, key) })
 }
 
 // openKey opens a file key with the recovery key, through the node on this machine, or with the node's HSM if the node is not running.
@@ -196,7 +120,7 @@ func (s *snapshotSource) openKey(ctx context.Context, f *backup.File, key *recov
 	if err != nil {
 		return nil, err
 	}
-	if s.remote() != "" {
+	if s.Remote() != "" {
 		return nil, exit.Usage(errors.New("a snapshot can be decrypted only on a node's own machine or with --recovery-key; --digest-only works everywhere"))
 	}
 	out, err := operator.OpenSnapshot.Call(ctx, s, *in)
@@ -208,7 +132,7 @@ func (s *snapshotSource) openKey(ctx context.Context, f *backup.File, key *recov
 	if err != nil {
 		return nil, exit.Usage(err)
 	}
-	module, err := node.OpenHSM(cfg, false, newLoggerFrom("warn", cfg.Log))
+	module, err := node.OpenHSM(cfg, false, terminal.NewLoggerFrom("warn", cfg.Log))
 	if err != nil {
 		return nil, fmt.Errorf("the node is not running, and its HSM cannot be opened: %w", err)
 	}
@@ -219,7 +143,7 @@ func (s *snapshotSource) openKey(ctx context.Context, f *backup.File, key *recov
 func snapshotReadCommand(use, short string, show bool) *cobra.Command {
 	var s snapshotSource
 	cmd := &cobra.Command{
-		Use: use + " FILE", Short: short, Args: arguments(cobra.ExactArgs(1)),
+		Use: use + " FILE", Short: short, Args: cli.Arguments(cobra.ExactArgs(1)),
 		Long: short + ". It is opened by the node on this machine, by its HSM if the node is not running, or by a recovery key. With --digest-only\n" +
 			"none of these is needed: the command shows the header and detects damage to the file, but not forgery.",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -227,7 +151,7 @@ func snapshotReadCommand(use, short string, show bool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return s.print(cmd.OutOrStdout(), r, func(w io.Writer) error {
+			return s.Print(cmd.OutOrStdout(), r, func(w io.Writer) error {
 				if show {
 					return printSnapshot(w, r)
 				}
@@ -241,24 +165,24 @@ func snapshotReadCommand(use, short string, show bool) *cobra.Command {
 			})
 		},
 	}
-	s.add(cmd)
+	s.Add(cmd)
 	s.keyFlags(cmd)
 	cmd.Flags().BoolVar(&s.digestOnly, "digest-only", false, "do not decrypt it")
 	return cmd
 }
 
-func printSnapshot(w io.Writer, r *snapshotReport) error {
-	err := say(w, "region %s, cluster %s\ntaken %s by %s, index %d, region time %s\n",
+func printSnapshot(w io.Writer, r *restore.Snapshot) error {
+	err := terminal.Say(w, "region %s, cluster %s\ntaken %s by %s, index %d, region time %s\n",
 		r.Region, r.ClusterID, r.CreatedAt.Format(time.RFC3339), r.Program, r.Index, r.RegionTime.Format(time.RFC3339))
 	for _, d := range r.DomainKeys {
 		wrapped := "wrapped for " + strings.Join(d.WrappedFor, ", ")
 		if len(d.WrappedFor) == 0 {
 			wrapped = "wrapped for nobody: an HSM that holds it is needed"
 		}
-		err = errors.Join(err, say(w, "needs domain key version %d (%s), %s\n", d.Version, d.ID, wrapped))
+		err = errors.Join(err, terminal.Say(w, "needs domain key version %d (%s), %s\n", d.Version, d.ID, wrapped))
 	}
 	if r.Decrypted {
-		err = errors.Join(err, say(w, "accounts %d, keys %d, grants %d\nnodes %s\ndigest %s\n", r.Accounts, r.Keys, r.Grants, strings.Join(r.Nodes, ", "), r.Digest))
+		err = errors.Join(err, terminal.Say(w, "accounts %d, keys %d, grants %d\nnodes %s\ndigest %s\n", r.Accounts, r.Keys, r.Grants, strings.Join(r.Nodes, ", "), r.Digest))
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package operatorcmd
+package restore
 
 import (
 	"cmp"
@@ -12,10 +12,11 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/node"
 )
 
-// trailChange is a change that was made after a snapshot and that the snapshot therefore lacks.
-type trailChange struct {
+// Change is a change that was made after a snapshot and that the snapshot therefore lacks.
+type Change struct {
 	Time      time.Time       `json:"time"`
 	Index     uint64          `json:"index"`
 	Event     string          `json:"event"`
@@ -24,22 +25,22 @@ type trailChange struct {
 	Request   json.RawMessage `json:"request,omitempty"`
 }
 
-// trail is what audit logs say about the time since a snapshot.
-type trail struct {
+// history is what audit logs say about the time since a snapshot.
+type history struct {
 	// Keys and Materials were deleted; they are not brought back.
 	Keys      []fsm.KeyRef
 	Materials []fsm.MaterialRef
 	// Revoked are changes that took something away from somebody. The restore gives it back, so they must be repeated. Lost are the other
 	// changes.
-	Revoked, Lost []trailChange
+	Revoked, Lost []Change
 	// Federated are the regions that this one has federated with since the snapshot and is still federated with.
 	Federated []string
-	// Gaps say why the trail may be incomplete.
+	// Gaps say why the audit logs may be incomplete.
 	Gaps []string
 }
 
-// trailRecord is the part of an audit record that is read.
-type trailRecord struct {
+// record is the part of an audit record that is read.
+type record struct {
 	EventID      string    `json:"eventID"`
 	EventName    string    `json:"eventName"`
 	EventTime    time.Time `json:"eventTime"`
@@ -71,16 +72,16 @@ const operatorAgent = "trent operator"
 
 // byOperator reports whether a record is about an operator's action on the region as a whole. The type of a record shows who made it: a
 // client's call has another type, whatever the client calls itself.
-func (r *trailRecord) byOperator() bool {
+func (r *record) byOperator() bool {
 	return r.EventType == audit.TypeServiceEvent && r.UserAgent == operatorAgent
 }
 
-// readTrail reads the audit logs in dirs, each from one node, for the time since a snapshot. Logs of several nodes contain the same
+// readHistory reads the audit logs in dirs, each from one node, for the time since a snapshot. Logs of several nodes contain the same
 // changes. Each is complete by itself if it reaches from the snapshot to the end.
-func readTrail(ctx context.Context, dirs []string, snapshotIndex uint64) (*trail, error) {
-	t := &trail{}
+func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64) (*history, error) {
+	t := &history{}
 	seen := map[string]bool{}
-	var all []trailRecord
+	var all []record
 	reaches := false
 	for _, dir := range dirs {
 		report, err := audit.Verify(ctx, dir, audit.VerifyOptions{})
@@ -88,7 +89,7 @@ func readTrail(ctx context.Context, dirs []string, snapshotIndex uint64) (*trail
 			return nil, err
 		}
 		if report.Segments == 0 {
-			t.Gaps = append(t.Gaps, noLogError(dir).Error())
+			t.Gaps = append(t.Gaps, node.NoLogError(dir).Error())
 		}
 		if !report.OK() {
 			t.Gaps = append(t.Gaps, fmt.Sprintf("the audit log in %s was changed, cut off or damaged: see 'trent audit verify'", dir))
@@ -108,7 +109,7 @@ func readTrail(ctx context.Context, dirs []string, snapshotIndex uint64) (*trail
 	if !reaches {
 		t.Gaps = append(t.Gaps, "none of the given audit logs reaches back to the snapshot: what happened in between is unknown")
 	}
-	slices.SortStableFunc(all, func(a, b trailRecord) int { return cmp.Compare(a.index, b.index) })
+	slices.SortStableFunc(all, func(a, b record) int { return cmp.Compare(a.index, b.index) })
 	for i := range all {
 		t.add(&all[i])
 	}
@@ -116,7 +117,7 @@ func readTrail(ctx context.Context, dirs []string, snapshotIndex uint64) (*trail
 }
 
 // recordsSince reads the changes in one log since a snapshot. It also reports whether the log reaches back to the snapshot.
-func recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []trailRecord, back bool, err error) {
+func recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []record, back bool, err error) {
 	f := audit.Filter{Limit: 1000}
 	for {
 		page, err := audit.Search(ctx, dir, f)
@@ -131,7 +132,7 @@ func recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []
 			case e.Index <= snapshotIndex:
 				return all, true, nil
 			}
-			r := trailRecord{index: e.Index}
+			r := record{index: e.Index}
 			if err := json.Unmarshal(e.Record(), &r); err != nil {
 				return nil, false, fmt.Errorf("record %d in %s: %w", e.Seq, dir, err)
 			}
@@ -146,7 +147,7 @@ func recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []
 	}
 }
 
-func (t *trail) add(r *trailRecord) {
+func (t *history) add(r *record) {
 	arn := ""
 	if len(r.Resources) > 0 {
 		arn = r.Resources[0].ARN
@@ -169,7 +170,7 @@ func (t *trail) add(r *trailRecord) {
 		}
 	case r.byOperator():
 		t.federation(r.EventName, details.Region)
-		c := trailChange{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: operatorAgent, Request: r.Details}
+		c := Change{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: operatorAgent, Request: r.Details}
 		switch operatorEffect(r.EventName, &details) {
 		case repeat:
 			t.Revoked = append(t.Revoked, c)
@@ -178,7 +179,7 @@ func (t *trail) add(r *trailRecord) {
 		}
 		return
 	}
-	c := trailChange{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: r.UserIdentity.ARN, Request: r.Request}
+	c := Change{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: r.UserIdentity.ARN, Request: r.Request}
 	if revokes(r.EventName) {
 		t.Revoked = append(t.Revoked, c)
 	} else {
@@ -187,7 +188,7 @@ func (t *trail) add(r *trailRecord) {
 }
 
 // federation notes which region this one has federated with or unfederated from.
-func (t *trail) federation(event, region string) {
+func (t *history) federation(event, region string) {
 	switch event {
 	case "FederateRegion", "ConfirmRegion":
 		if !slices.Contains(t.Federated, region) {
@@ -200,7 +201,7 @@ func (t *trail) federation(event, region string) {
 
 // lostFederations returns the regions that this one has federated with since the snapshot, and that the snapshot does not know as
 // federated.
-func (t *trail) lostFederations(st *fsm.State) (names []string) {
+func (t *history) lostFederations(st *fsm.State) (names []string) {
 	for _, name := range t.Federated {
 		if o := st.OtherRegion(name); o == nil || o.State != fsm.RegionFederated && o.State != fsm.RegionPending {
 			names = append(names, name)

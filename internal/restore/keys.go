@@ -1,4 +1,4 @@
-package operatorcmd
+package restore
 
 import (
 	"context"
@@ -11,10 +11,10 @@ import (
 	"github.com/trentkms/trent/region"
 )
 
-// checkRestoredKeys refuses to restore into an HSM that cannot use every key, unless the operator
+// checkKeys refuses to restore into an HSM that cannot use every key, unless the operator
 // accepts that. Missing algorithms are only a warning: the snapshot does not say whether the old
 // HSM had them.
-func checkRestoredKeys(ctx context.Context, log *slog.Logger, module hsm.Module, st *fsm.State, accept bool) error {
+func checkKeys(ctx context.Context, log *slog.Logger, module hsm.Module, st *fsm.State, accept bool) error {
 	keys, err := region.UnloadableKeys(ctx, module, st)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package operatorcmd
+package setup
 
 import (
 	"log/slog"

@@ -1,4 +1,4 @@
-package operatorcmd
+package restore
 
 import (
 	"bytes"
@@ -9,7 +9,6 @@ import (
 	"go/token"
 	"go/types"
 	"io/fs"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -18,52 +17,29 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api"
-	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/iam"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/region"
 )
 
-// trailLog writes an audit log whose records have the given Raft indexes.
-func trailLog(t *testing.T, node string, records map[uint64]string) string {
-	t.Helper()
-	dir := filepath.Join(t.TempDir(), node)
-	log, err := audit.Open(audit.Config{Dir: dir, NodeID: node, SegmentSize: 1 << 20, Reserve: 1 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for index := uint64(1); index <= 100; index++ {
-		if body := records[index]; body != "" {
-			rec := fmt.Sprintf(`{"eventVersion":"1.11","eventTime":"2026-01-02T03:04:05Z","eventID":"event-%d",%s}`, index, body)
-			if err := log.AppendCommitted(index, []byte(rec)); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	if err := log.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return dir
-}
-
-func trailEvent(name, key, more string) string {
+func keyEvent(name, key, more string) string {
 	return fmt.Sprintf(`"eventName":%q,"resources":[{"ARN":"arn:aws:kms:us-east-1:111122223333:key/%s"}]%s`, name, key, more)
 }
 
-func TestTrail(t *testing.T) {
+func TestHistory(t *testing.T) {
 	material := strings.Repeat("ab", 32)
 	records := map[uint64]string{
-		5:  trailEvent("DeleteKey", "before", ""),
-		11: trailEvent("DeleteKey", "gone", ""),
-		12: trailEvent("DeleteImportedKeyMaterial", "imported", `,"responseElements":{"keyMaterialId":"`+material+`"}`),
-		13: trailEvent("DeleteExpiredKeyMaterial", "again", `,"serviceEventDetails":{"keyMaterialId":"`+material+`"}`),
-		14: trailEvent("ImportKeyMaterial", "again", `,"responseElements":{"keyMaterialId":"`+material+`"}`),
-		15: trailEvent("RevokeGrant", "k", `,"requestParameters":{"grantId":"g"}`),
+		5:  keyEvent("DeleteKey", "before", ""),
+		11: keyEvent("DeleteKey", "gone", ""),
+		12: keyEvent("DeleteImportedKeyMaterial", "imported", `,"responseElements":{"keyMaterialId":"`+material+`"}`),
+		13: keyEvent("DeleteExpiredKeyMaterial", "again", `,"serviceEventDetails":{"keyMaterialId":"`+material+`"}`),
+		14: keyEvent("ImportKeyMaterial", "again", `,"responseElements":{"keyMaterialId":"`+material+`"}`),
+		15: keyEvent("RevokeGrant", "k", `,"requestParameters":{"grantId":"g"}`),
 		16: `"eventName":"DeleteAccessKey","requestParameters":{"accessKeyId":"AKIA1"}`,
-		17: trailEvent("PutKeyPolicy", "k", ""),
-		18: trailEvent("CreateKey", "new", ""),
-		19: trailEvent("DisableKey", "k", `,"errorCode":"AccessDenied"`),
+		17: keyEvent("PutKeyPolicy", "k", ""),
+		18: keyEvent("CreateKey", "new", ""),
+		19: keyEvent("DisableKey", "k", `,"errorCode":"AccessDenied"`),
 		20: `"eventName":"RotateDomainKey","userAgent":"trent operator","eventType":"AwsServiceEvent"`,
 		21: `"eventName":"DetachUserPolicy"`,
 		22: `"eventName":"CreatePolicy"`,
@@ -75,8 +51,8 @@ func TestTrail(t *testing.T) {
 		27: `"eventName":"DetachRolePolicy","userAgent":"trent operator","eventType":"AwsApiCall"`,
 		28: `"eventName":"RemoveOperator","userAgent":"trent operator","eventType":"AwsServiceEvent","serviceEventDetails":{"operator":"ann","accessKeyId":"AKIA4"}`,
 	}
-	one, two := trailLog(t, "n1", records), trailLog(t, "n2", records)
-	got, err := readTrail(t.Context(), []string{one, two}, 10)
+	one, two := clitest.AuditLog(t, "n1", records), clitest.AuditLog(t, "n2", records)
+	got, err := readHistory(t.Context(), []string{one, two}, 10)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +65,7 @@ func TestTrail(t *testing.T) {
 	if len(got.Materials) != 1 || got.Materials[0].Key.ID != "imported" || fmt.Sprintf("%x", got.Materials[0].ID) != material {
 		t.Errorf("deleted materials %v", got.Materials)
 	}
-	names := func(all []trailChange) (s string) {
+	names := func(all []Change) (s string) {
 		for _, c := range all {
 			s += c.Event + " "
 		}
@@ -108,14 +84,14 @@ func TestTrail(t *testing.T) {
 		t.Errorf("%+v", got.Revoked[0])
 	}
 	// The log of a node that joined after the snapshot proves nothing about earlier changes.
-	if got, err := readTrail(t.Context(), []string{one}, 3); err != nil || len(got.Gaps) != 1 || !strings.Contains(got.Gaps[0], "reaches back") {
+	if got, err := readHistory(t.Context(), []string{one}, 3); err != nil || len(got.Gaps) != 1 || !strings.Contains(got.Gaps[0], "reaches back") {
 		t.Errorf("%+v, %v", got, err)
 	}
 	// Nor does one complete log replace a missing one: records that only the other node has may be missing.
-	if got, err := readTrail(t.Context(), []string{one, t.TempDir()}, 10); err != nil || len(got.Gaps) != 1 || !strings.Contains(got.Gaps[0], "holds no audit log") {
+	if got, err := readHistory(t.Context(), []string{one, t.TempDir()}, 10); err != nil || len(got.Gaps) != 1 || !strings.Contains(got.Gaps[0], "holds no audit log") {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if _, err := readTrail(t.Context(), []string{filepath.Join(t.TempDir(), "none")}, 3); err == nil {
+	if _, err := readHistory(t.Context(), []string{filepath.Join(t.TempDir(), "none")}, 3); err == nil {
 		t.Error("a trail that is not there")
 	}
 }
@@ -125,11 +101,11 @@ func TestTrail(t *testing.T) {
 func TestEveryOperatorEventIsDecided(t *testing.T) {
 	t.Parallel()
 	listed := func(name string) effect {
-		var r trailRecord
+		var r record
 		if err := json.Unmarshal(api.OperatorRecord("r", region.OperatorEvent{Name: name}), &r); err != nil {
 			t.Fatal(err)
 		}
-		var got trail
+		var got history
 		got.add(&r)
 		return map[[2]int]effect{{0, 0}: harmless, {1, 0}: repeat, {0, 1}: lost}[[2]int{len(got.Revoked), len(got.Lost)}]
 	}
@@ -246,38 +222,6 @@ func operatorEventsInSource(t *testing.T) map[string]string {
 	return found
 }
 
-// TestRestoreListsOperatorsRevocations: a guard rail that was set after the snapshot is listed. Without an audit log the
-// report claims no numbers.
-func TestRestoreListsOperatorsRevocations(t *testing.T) {
-	s := clitest.Serve(t, Command)
-	ann, secret := s.Operator("ann")
-	dir := t.TempDir()
-	file, conf, rail := filepath.Join(dir, "s"), filepath.Join(dir, "node.hcl"), filepath.Join(dir, "rail.json")
-	if err := os.WriteFile(rail, []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"kms:DisableKey","Resource":"*"}]}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run := func(args ...string) string {
-		t.Helper()
-		out, err := s.Trent(ann, secret, append([]string{"operator"}, args...)...)
-		if err != nil {
-			t.Fatalf("%v = %v: %s", args, err, out)
-		}
-		return out
-	}
-	run("snapshot", "save", file)
-	run("guardrail", "put", s.File.Account, "keys-stay", rail)
-	s.Stop()
-	writeNodeConfig(t, conf, s.File)
-	restore := []string{"snapshot", "restore", file, "--replace", "--dry-run", "--config", conf}
-	if out := run(append(restore, "--audit-trail", s.File.Audit.Dir)...); !strings.Contains(out, "PutGuardrail") ||
-		!strings.Contains(out, "1 change since then undone") || strings.Contains(out, "unknown") {
-		t.Errorf("restore with the audit log says\n%s\nwant PutGuardrail as the one change to do again", out)
-	}
-	if out := run(restore...); strings.Count(out, "an unknown number of") != 3 || strings.Contains(out, "\n0 ") {
-		t.Errorf("restore without an audit log says\n%s\nwant three unknown numbers", out)
-	}
-}
-
 // TestRevokes goes through all changes that clients can make. Those that take nothing away are listed here.
 func TestRevokes(t *testing.T) {
 	gives := []string{
@@ -307,27 +251,5 @@ func TestRevokes(t *testing.T) {
 		if !slices.Contains(writes, name) {
 			t.Errorf("%s is no change that clients make", name)
 		}
-	}
-}
-
-func TestRedactConfig(t *testing.T) {
-	text := `region = "r" # hunter2
-hsm "embedded" { # hunter2
-  pin_file = "pin"
-  pin_env = "HUNTER"
-  pin = "hunter2"
-  interval = "200ms"
-  webhook = "https://hunter2"
-  new_setting = "hunter2"
-}
-# hunter2
-x "y" { pin = "hunter2" }
-  <<EOF
-  hunter2
-`
-	got := string(redactConfig([]byte(text)))
-	if strings.Contains(got, "hunter2") || !strings.Contains(got, `region = "r"`) || !strings.Contains(got, `hsm "embedded" {`) || !strings.Contains(got, `pin_file = "pin"`) ||
-		!strings.Contains(got, `interval = "200ms"`) {
-		t.Errorf("redacted to\n%s", got)
 	}
 }

@@ -1,0 +1,45 @@
+package restore
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"strings"
+
+	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/region"
+)
+
+// During a restore no region runs that could hold the request until a second operator confirms it. So that operator confirms with a code
+// that only the secret of an access key can make, and the restored region checks the code before it begins.
+
+// ConfirmationCode returns the code that confirms restoring the snapshot with a digest although that may bring back what was deleted.
+func ConfirmationCode(secret []byte, digest string) string {
+	mac := hmac.New(sha256.New, secret)
+	mac.Write([]byte("trent/restore with revival/1\x00" + digest))
+	return hex.EncodeToString(mac.Sum(nil))
+}
+
+// checkConfirmation returns the named operator who has confirmed the restore of a snapshot. confirmation is ACCESS-KEY-ID:CODE.
+func checkConfirmation(ctx context.Context, s *region.Service, confirmation, digest string) (operator string, err error) {
+	id, code, ok := strings.Cut(strings.TrimSpace(confirmation), ":")
+	st, err := s.View(ctx)
+	if err != nil {
+		return "", err
+	}
+	k := st.OperatorKey(id)
+	if !ok || k == nil {
+		return "", exit.Usage(errors.New("--confirmation is not from a named operator in the snapshot"))
+	}
+	secret, err := s.AccessSecret(ctx, st, &k.AccessKey)
+	if err != nil {
+		return "", err
+	}
+	defer secret.Wipe()
+	if !hmac.Equal([]byte(strings.ToLower(code)), []byte(ConfirmationCode(secret.Bytes(), digest))) {
+		return "", exit.Usage(errors.New("--confirmation is not for this snapshot, or was made with another secret"))
+	}
+	return s.NamedOperatorARN(s.OperatorAccount(st), region.OperatorOf(k)), nil
+}
