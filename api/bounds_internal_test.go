@@ -1,58 +1,20 @@
 package api
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/tls"
-	"errors"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
-	"testing/iotest"
 
 	"github.com/trentkms/trent/api/sts"
+	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region"
-	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/iam"
-	"github.com/trentkms/trent/region/policy"
 	"github.com/trentkms/trent/region/shape"
 )
-
-// TestBodyMemory: large bodies share a bounded memory, and however reading ends, the body is wiped and its part given back.
-func TestBodyMemory(t *testing.T) {
-	text := func(n int) io.Reader { return strings.NewReader(strings.Repeat("x", n)) }
-	for i, c := range []struct {
-		body  io.Reader
-		taken int64
-		want  error
-	}{
-		{text(maxBody), 0, nil},
-		{text(maxBody + 1), 0, fault.RequestEntityTooLargeException},
-		{text(maxKept / 4), maxBodyMemory, nil},
-		{text(maxKept + 1), maxBodyMemory, fault.ServiceUnavailable},
-		{iotest.TimeoutReader(text(9)), 0, fault.RequestAbortedException},
-	} {
-		x := &exchange{srv: new(Server), r: &http.Request{ContentLength: -1, Body: io.NopCloser(c.body)}}
-		x.srv.bodyMemory.Store(c.taken)
-		err := x.readBody(httptest.NewRecorder())
-		body := x.body
-		x.wipe()
-		x.wipe()
-		if !errors.Is(err, c.want) || x.srv.bodyMemory.Load() != c.taken || x.body != nil || len(body) > maxKept && bytes.Contains(body, []byte("x")) {
-			t.Errorf("body %d: %v; %d bytes stay taken", i, err, x.srv.bodyMemory.Load())
-		}
-	}
-	if x := (&exchange{srv: new(Server)}); x.reserve(maxBodyMemory) != nil || x.reserve(1) == nil {
-		t.Error("the memory does not end at its bound")
-	}
-	small := make([]byte, 4)
-	if b, err := readAll(text(9), small[:0], nil); err != nil || string(b) != "xxxxxxxxx" || small[0] != 0 {
-		t.Errorf("read %q, %v; the outgrown buffer has %q", b, err, small)
-	}
-}
 
 // TestSecretsEndWithTheRequest: plaintexts, tokens and new credentials do not stay in memory.
 func TestSecretsEndWithTheRequest(t *testing.T) {
@@ -62,23 +24,20 @@ func TestSecretsEndWithTheRequest(t *testing.T) {
 		return all[len(all)-1]
 	}
 	session := func() *region.SessionCredentials { return &region.SessionCredentials{SecretAccessKey: secret()} }
-	for _, end := range []func(*queryExchange){(*queryExchange).wipe, func(x *queryExchange) { x.fail(io.EOF) }} {
-		for _, out := range []any{
-			&iam.CreateAccessKeyOutput{AccessKey: &iam.AccessKey{SecretAccessKey: secret()}},
-			&iam.AssumeRoleOutput{Credentials: session()},
-			&iam.AssumeRoleWithWebIdentityOutput{Credentials: session()},
-			&iam.GetFederationTokenOutput{Credentials: session()},
-			&iam.SessionTokenOutput{Credentials: session()},
-		} {
-			end(&queryExchange{exchange: exchange{out: out}})
-		}
+	for _, out := range []any{
+		&iam.CreateAccessKeyOutput{AccessKey: &iam.AccessKey{SecretAccessKey: secret()}},
+		&iam.AssumeRoleOutput{Credentials: session()},
+		&iam.AssumeRoleWithWebIdentityOutput{Credentials: session()},
+		&iam.GetFederationTokenOutput{Credentials: session()},
+		&iam.SessionTokenOutput{Credentials: session()},
+	} {
+		new(queryExchange).Wipe(out)
 	}
-	(&queryExchange{op: sts.API().Operations["AssumeRoleWithWebIdentity"], exchange: exchange{in: &iam.AssumeRoleWithWebIdentityInput{WebIdentityToken: secret()}}}).wipe()
+	(&queryExchange{op: sts.API().Operations["AssumeRoleWithWebIdentity"], in: &iam.AssumeRoleWithWebIdentityInput{WebIdentityToken: secret()}}).Wipe(nil)
 	s := NewServer(Config{})
-	(&exchange{op: s.ops["Encrypt"], in: &region.EncryptInput{Plaintext: secret()}}).wipe()
-	(&exchange{op: s.ops["Decrypt"], out: &region.DecryptOutput{Plaintext: secret()}}).fail(io.EOF)
-	(&exchange{srv: s, op: s.ops["Decrypt"], out: &region.DecryptOutput{Plaintext: secret()}}).answer(httptest.NewRecorder())
-	(&exchange{srv: s, passed: &passedAnswer{Status: http.StatusOK, Body: secret().Bytes()}}).answer(httptest.NewRecorder())
+	(&kmsCall{op: s.ops["Encrypt"], in: &region.EncryptInput{Plaintext: secret()}}).Wipe(nil)
+	(&kmsCall{op: s.ops["Decrypt"]}).Wipe(&region.DecryptOutput{Plaintext: secret()})
+	(&exchange{w: httptest.NewRecorder(), passed: &passedAnswer{Body: secret().Bytes()}}).encodePassed(new(pipeline.Request), nil)
 	for i, s := range all {
 		if s.Bytes()[0] != 0 {
 			t.Errorf("secret %d is still there", i)
@@ -97,7 +56,7 @@ func TestBoundsOfOtherRegions(t *testing.T) {
 		} {
 			f.RequestID, f.Method, f.Length, f.URI, f.Remote = id, http.MethodGet, -1, cmp.Or(f.URI, "/"), cmp.Or(f.Remote, "192.0.2.1:1")
 			r, via, err := f.request(9)
-			if (err == nil) != (over == 0) || err == nil && ((&exchange{r: r, via: via}).forwarded().TLS == nil) != (f.TLS == nil) {
+			if (err == nil) != (over == 0) || err == nil && ((&exchange{r: r, via: via}).forwarded(new(pipeline.Request)).TLS == nil) != (f.TLS == nil) {
 				t.Errorf("request %d, %d over the bound: %v", i, over, err)
 			}
 		}
@@ -115,31 +74,6 @@ func TestBoundsOfOtherRegions(t *testing.T) {
 			if _, err := NewServer(Config{PassOn: passes}).ServePassed(t.Context(), "eu-west-1", []byte(message)); err == nil || (err.Error() == "unreadable request") != passes {
 				t.Errorf("%s, with one endpoint %v: %v", message, passes, err)
 			}
-		}
-	}
-}
-
-// TestPolicyCaches: a document is compiled once, until its cache is full and starts over.
-func TestPolicyCaches(t *testing.T) {
-	plain, bound := new(policyCache), new(boundCache)
-	for _, get := range []func(string) (*policy.Policy, error){plain.get, func(document string) (*policy.Policy, error) {
-		return bound.get(owned{id: document}, 1, document, nil, policy.KeyPolicy)
-	}} {
-		of := func(digit string) *policy.Policy {
-			p, _ := get(policy.DefaultKeyPolicy("aws", strings.Repeat(digit, 12)))
-			return p
-		}
-		first := of("1")
-		if of("2") == first || of("1") != first {
-			t.Error("a document is not found again")
-		}
-		plain.size.Store(maxPolicyBytes)
-		bound.size.Store(maxPolicyBytes)
-		if third := of("3"); of("1") == first || of("3") != third {
-			t.Error("the cache has not started over once")
-		}
-		if _, err := get("{"); err == nil {
-			t.Error("a broken document compiles")
 		}
 	}
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -12,9 +11,9 @@ import (
 
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
-	"github.com/trentkms/trent/region/oidc"
 	"github.com/trentkms/trent/region/shape"
 )
 
@@ -52,34 +51,24 @@ func TestCharges(t *testing.T) {
 		for tokens := range len(want) + 1 {
 			leader := &notingLeader{tokens: tokens}
 			s := NewServer(Config{Service: new(region.Service), Quotas: quotas, Lessor: leader})
-			x := &exchange{srv: s, op: s.ops[c.operation], in: &region.GenerateRandomInput{CustomKeyStoreID: shape.Some("invented")}}
-			x.call.State, x.call.Caller = machine.State(), &region.Caller{Account: "me"}
+			r := new(pipeline.Request)
+			x := &kmsCall{srv: s, op: s.ops[c.operation], in: &region.GenerateRandomInput{CustomKeyStoreID: shape.Some("invented")}}
+			r.Call.State, r.Call.Caller = machine.State(), &region.Caller{Account: "me"}
 			for _, k := range c.keys {
-				x.call.Targets = append(x.call.Targets, region.Target{Key: k})
+				r.Call.Targets = append(r.Call.Targets, region.Target{Key: k})
 			}
-			err, again, refused := x.charge(t.Context()), x.charge(t.Context()), tokens < len(want)
+			err, refused := x.charge(t.Context(), r), tokens < len(want)
 			stores := make(chan prometheus.Metric, 9)
 			s.metrics.stores.Collect(stores)
-			if errors.Is(err, fault.ThrottlingException) != refused || again != nil || strings.Join(leader.asked, " ") != strings.Join(want[:min(tokens+1, len(want))], " ") ||
+			if errors.Is(err, fault.ThrottlingException) != refused || strings.Join(leader.asked, " ") != strings.Join(want[:min(tokens+1, len(want))], " ") ||
 				(len(stores) == 1) != (refused && (want[tokens] == "/a" || want[tokens] == "/b")) {
-				t.Errorf("call %d with %d tokens: asked %v, %d stores throttled, %v, then %v", i, tokens, leader.asked, len(stores), err, again)
+				t.Errorf("call %d with %d tokens: asked %v, %d stores throttled, %v", i, tokens, leader.asked, len(stores), err)
 			}
 			gone, cancel := context.WithCancel(t.Context())
 			cancel()
-			if err := x.count(gone, throttle.Key{Quota: quotaRSA}); !errors.Is(err, context.Canceled) {
+			if err := x.count(gone, r, throttle.Key{Quota: quotaRSA}); !errors.Is(err, context.Canceled) {
 				t.Errorf("a caller who has left: %v", err)
 			}
-		}
-	}
-}
-
-// TestOwnTroubleWithTokens: a token is not called invalid when the trouble is the node's.
-func TestOwnTroubleWithTokens(t *testing.T) {
-	b := &bearers{log: slog.New(slog.DiscardHandler)}
-	_, unreadable := b.keySet("{")
-	for _, cause := range []error{oidc.ErrBusy, context.Canceled, context.DeadlineExceeded, unreadable} {
-		if err := b.refuse(nil, cause); !errors.Is(err, cause) || errors.Is(err, fault.ServiceUnavailable) == errors.Is(cause, oidc.ErrKeySet) {
-			t.Errorf("%v: %v", cause, err)
 		}
 	}
 }

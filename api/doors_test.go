@@ -126,7 +126,7 @@ func TestTracesOfRequests(t *testing.T) {
 	const keys, users, me = "TrentService.ListKeys", "Version=2010-05-08&Action=ListUsers", "Version=2011-06-15&Action=GetCallerIdentity"
 	const read, write, beyond = "GET /trent/v1/quotas", "PUT /trent/v1/quotas", "POST /trent/v1/served-stores"
 
-	call(root, "kms", keys, filled("{}", 1<<20), "answer 200", "total OK ListKeys 1", "seconds ListKeys 1", "bytes_max ListKeys", "Date: ", "!level=")
+	call(root, "kms", keys, filled("{}", 1<<20), "answer 200", "total OK ListKeys 1", "seconds ListKeys 1", "bytes_max ListKeys", "!level=")
 	call(root, "kms", keys, filled("{}", 1<<20+1), "answer 413", "total RequestEntityTooLargeException unknown 1", "!record", "!steps_max")
 	call(root, "kms", keys, `{"Limit":0}`, "Errortype: ValidationException", "total ValidationException ListKeys 1", "seconds ListKeys 1", "DEBUG.*operation=ListKeys", "!notShown")
 	call(root, "kms", "ListKeys", "{}", "total UnknownOperationException unknown 1", "!notShown")

@@ -5,9 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/trentkms/trent/api/console"
-	"github.com/trentkms/trent/api/throttle"
-	"github.com/trentkms/trent/region"
-	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/policy"
 )
 
@@ -35,60 +32,4 @@ func (e *Endpoint) SetPolicy(document string) error {
 	}
 	e.policy.Store(p)
 	return nil
-}
-
-// throughEndpoint applies the policy of the endpoint over which a request came to an operation that needs no permission.
-func (a *authorizer) throughEndpoint(x *exchange, permission string) error {
-	t := region.Target{Permission: permission, ARN: "*"}
-	req, err := a.request(x, &t)
-	if err != nil {
-		return err
-	}
-	d := policy.DecideEndpoint(req)
-	if d.Allowed() {
-		return nil
-	}
-	x.refusedByEndpoint(req.Action, t.ARN)
-	return fault.Denied("%s", d.Message(x.call.Caller.ARN, req.Action, t.ARN))
-}
-
-// refusedByEndpoint records that only the endpoint policy refuses the call. Such a refusal goes to the operator's log and not to the
-// account's audit log, at most once a second for each caller's account and action.
-func (x *exchange) refusedByEndpoint(action, resource string) {
-	x.unrecorded = true
-	c := x.call.Caller
-	if told, left := x.srv.throttled.Tell(x.start, throttle.Key{Scope: c.Account, Quota: "endpoint policy " + action}); told {
-		x.srv.log.Warn("the endpoint policy refused a call", "endpoint", x.via.VpceID, "caller", c.ARN, "action", action, "resource", resource,
-			"requestID", x.id, "notTold", left)
-	}
-}
-
-// connection has the values of the condition keys about the way that a request came. Except for those from headers, only the server sets
-// them.
-type connection exchange
-
-// Lookup implements policy.Context.
-func (c *connection) Lookup(k *policy.Key) policy.Values {
-	e := c.via
-	switch k.ID {
-	case policy.KeySourceIP:
-		if e.VpceID == "" {
-			return policy.NonEmpty(clientIP(c.r.RemoteAddr))
-		}
-	case policy.KeyVpcSourceIP:
-		if e.VpceID != "" {
-			return policy.NonEmpty(clientIP(c.r.RemoteAddr))
-		}
-	case policy.KeySourceVpce:
-		return policy.NonEmpty(e.VpceID)
-	case policy.KeySourceVpc:
-		return policy.NonEmpty(e.VpcID)
-	case policy.KeySecureTransport:
-		return policy.Flag(c.r.TLS != nil || e.Secure)
-	case policy.KeyUserAgent:
-		return policy.NonEmpty(c.r.UserAgent())
-	case policy.KeyReferer:
-		return policy.NonEmpty(c.r.Referer())
-	}
-	return policy.Absent()
 }

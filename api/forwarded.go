@@ -1,11 +1,13 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -15,10 +17,10 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/iam"
-	"github.com/trentkms/trent/region/policy"
 )
 
 // Requests that change identities, in a region that is not their home. The node that received one authenticates it on its own region's state
@@ -67,10 +69,10 @@ type forwardedAnswer struct {
 }
 
 // forwarded is the request in the form for another region.
-func (x *exchange) forwarded() *forwardedRequest {
+func (x *exchange) forwarded(r *pipeline.Request) *forwardedRequest {
 	f := &forwardedRequest{
-		RequestID: x.id, Method: x.r.Method, URI: x.r.URL.RequestURI(), Host: x.r.Host, Header: x.r.Header, Length: x.r.ContentLength,
-		Encoding: x.r.TransferEncoding, Body: x.body, Remote: x.r.RemoteAddr, Via: forwardedDoor{x.via.VpceID, x.via.VpcID, x.via.Secure},
+		RequestID: r.ID, Method: x.r.Method, URI: x.r.URL.RequestURI(), Host: x.r.Host, Header: x.r.Header, Length: x.r.ContentLength,
+		Encoding: x.r.TransferEncoding, Body: r.Body, Remote: x.r.RemoteAddr, Via: forwardedDoor{x.via.VpceID, x.via.VpcID, x.via.Secure},
 	}
 	if t := x.r.TLS; t != nil {
 		f.TLS = &forwardedTLS{t.Version, t.CipherSuite, t.CurveID}
@@ -86,7 +88,7 @@ func (f *forwardedRequest) request(longest int) (*http.Request, *Endpoint, error
 	}
 	r := &http.Request{
 		Method: f.Method, URL: uri, Host: f.Host, Header: f.Header, ContentLength: f.Length, TransferEncoding: f.Encoding, RemoteAddr: f.Remote,
-		RequestURI: f.URI,
+		RequestURI: f.URI, Body: io.NopCloser(bytes.NewReader(f.Body)),
 	}
 	if f.TLS != nil {
 		r.TLS = &tls.ConnectionState{Version: f.TLS.Version, CipherSuite: f.TLS.Suite, CurveID: f.TLS.Curve}
@@ -95,11 +97,19 @@ func (f *forwardedRequest) request(longest int) (*http.Request, *Endpoint, error
 }
 
 // forward lets the home decide a request.
-func (x *queryExchange) forward(ctx context.Context, home *fsm.HomeRegion) error {
-	if err := x.throughEndpoint(); err != nil {
-		return err
+func (x *queryExchange) forward(ctx context.Context, r *pipeline.Request, home *fsm.HomeRegion) error {
+	if r.Client.Follower != "" {
+		return fault.Unavailable(errors.New("the region is not the home of identities any more"))
 	}
-	b, err := json.Marshal(x.forwarded())
+	if r.Client.Policy != nil { // the home does not know the endpoint policy
+		if err := x.op.Resolve(x.srv.service, &r.Call, x.in); err != nil {
+			return err
+		}
+		if err := r.AuthorizeEndpoint(x.op.Permission()); err != nil {
+			return err
+		}
+	}
+	b, err := json.Marshal(x.forwarded(r))
 	if err != nil {
 		return fault.Internal(err)
 	}
@@ -107,12 +117,11 @@ func (x *queryExchange) forward(ctx context.Context, home *fsm.HomeRegion) error
 	if err != nil {
 		return err
 	}
-	a, err := x.srv.openForwarded(ctx, x.id, home.Name, reply)
-	if err != nil {
+	if x.relayed, err = x.srv.openForwarded(ctx, r.ID, home.Name, reply); err != nil {
 		return err
 	}
-	x.relayed, x.unrecorded = a, true // the home has recorded it
-	return nil
+	r.OmitRecord() // the home has recorded it
+	return pipeline.ErrAnswered
 }
 
 // openForwarded reads the home's answer.
@@ -132,31 +141,6 @@ func (s *Server) openForwarded(ctx context.Context, id, home string, reply []byt
 		return nil, region.HomeFault(home, err)
 	}
 	return &a, nil
-}
-
-// throughEndpoint applies the policy of the endpoint over which the request came. The home does not know that policy.
-func (x *queryExchange) throughEndpoint() error {
-	if x.via.policy.Load() == nil {
-		return nil
-	}
-	c := &x.call
-	if err := x.op.Resolve(x.srv.service, c, x.in); err != nil {
-		return err
-	}
-	if len(c.Targets) == 0 {
-		return x.srv.authz.throughEndpoint(&x.exchange, x.op.Permission())
-	}
-	for i := range c.Targets {
-		req, err := x.srv.authz.request(&x.exchange, &c.Targets[i])
-		if err != nil {
-			return err
-		}
-		if d := policy.DecideEndpoint(req); !d.Allowed() {
-			x.refusedByEndpoint(req.Action, c.Targets[i].ARN)
-			return fault.Denied("%s", d.Message(c.Caller.ARN, req.Action, c.Targets[i].ARN))
-		}
-	}
-	return nil
 }
 
 // DecideForwarded decides a request about identities for a region that follows this one, and returns the answer for that region's client. A
@@ -181,16 +165,12 @@ func (s *Server) decideForwarded(ctx context.Context, from string, request []byt
 	if err != nil {
 		return nil, err
 	}
-	x := &queryExchange{
-		exchange: exchange{srv: s, via: via, r: r, start: time.Now(), id: f.RequestID, body: f.Body, from: from}, api: s.doors[0],
-	}
-	defer x.wipe()
-	defer x.leave()
-	if !x.arrive() {
-		return nil, errors.New("too many requests in flight")
-	}
-	x.settle(ctx, x)
-	return x.reply(ctx)
+	x := &followerExchange{queryExchange: s.newQuery(&answerBuffer{header: make(http.Header)}, r, via)}
+	client := x.client()
+	client.RequestID, client.Follower = f.RequestID, from
+	s.pipeline.Serve(ctx, client, x)
+	defer clear(x.answer.Body)
+	return x.reply(ctx, from, f.RequestID)
 }
 
 // maxForwardedHead bounds what a forwarded request has beside its body, in bytes; listeners take less.
@@ -228,32 +208,42 @@ func (f *forwardedRequest) valid(longest int) bool {
 	return (f.Via.VpceID == "" || vpceID.MatchString(f.Via.VpceID)) && (f.Via.VpcID == "" || f.Via.VpceID != "" && vpcID.MatchString(f.Via.VpcID))
 }
 
-// reply returns the answer for the client of the region that asks.
-func (x *queryExchange) reply(ctx context.Context) ([]byte, error) {
-	status, body := x.render()
-	defer clear(body)
-	x.end(status, len(body))
-	a := forwardedAnswer{Status: status, Body: body}
-	if x.bad != nil {
-		a.Code = x.bad.Name
-	} else if hasSecret(x.out) {
-		st, err := x.srv.service.View(ctx)
+// followerExchange is the Query protocol for a request that a follower has forwarded to its home.
+type followerExchange struct {
+	*queryExchange
+	answer forwardedAnswer
+	busy   bool // nothing was decided
+	secret bool // the answer must not cross to the follower as it is
+}
+
+// Send implements pipeline.Protocol.
+func (x *followerExchange) Send(r *pipeline.Request, response []byte) {
+	x.answer = forwardedAnswer{Status: r.Outcome.Status, Body: bytes.Clone(response)}
+	if err := r.Outcome.Err; err != nil {
+		x.answer.Code, x.busy = r.Outcome.Code, errors.Is(err, pipeline.ErrBusy)
+		return
+	}
+	_, x.secret = r.Output.(*iam.CreateAccessKeyOutput)
+}
+
+// reply returns the answer for the follower's client.
+func (x *followerExchange) reply(ctx context.Context, from, id string) ([]byte, error) {
+	a, s := x.answer, x.srv
+	if x.busy {
+		return nil, pipeline.ErrBusy
+	}
+	if x.secret {
+		st, err := s.service.View(ctx)
 		if err != nil {
 			return nil, errors.New("the region cannot read its state now")
 		}
-		a.Body = nil
-		if a.Key, a.Sealed, err = x.srv.service.SealAnswer(ctx, st, x.from, []byte(x.id), body); err != nil {
-			x.srv.log.Error("an answer with a secret could not be sent to the region that asked, but the change was made", "region", x.from, "error", err)
+		if a.Key, a.Sealed, err = s.service.SealAnswer(ctx, st, from, []byte(id), a.Body); err != nil {
+			s.log.Error("an answer with a secret could not be sent to the region that asked, but the change was made", "region", from, "error", err)
 			return nil, errors.New("the answer cannot be sealed now")
 		}
+		a.Body = nil
 	}
 	return json.Marshal(&a)
-}
-
-// hasSecret reports whether an answer must not cross to another region as it is.
-func hasSecret(out any) bool {
-	_, is := out.(*iam.CreateAccessKeyOutput)
-	return is
 }
 
 // SynchronizedIdentitiesRecord renders the record of taking over identities from their home.
@@ -268,7 +258,7 @@ func SynchronizedIdentitiesRecord(regionName string, now func() time.Time) func(
 		}
 		r := audit.Record{
 			UserIdentity: audit.InternalIdentity(c.Operator), EventTime: now(), EventSource: operatorSource, EventName: "SynchronizeIdentities", AWSRegion: regionName,
-			SourceIPAddress: audit.InternalCaller, UserAgent: audit.InternalCaller, RequestID: newID(), EventID: newID(), RecipientAccountID: c.Operator,
+			SourceIPAddress: audit.InternalCaller, UserAgent: audit.InternalCaller, RequestID: pipeline.NewID(), EventID: pipeline.NewID(), RecipientAccountID: c.Operator,
 			ResponseElements: append(told, "]}"...),
 		}
 		return r.AppendJSON(nil)

@@ -65,11 +65,11 @@ func TestSuits(t *testing.T) {
 	} {
 		allowed := strings.Fields(tt.ops + " " + always)
 		for _, op := range region.GrantOperation("").Enum() {
-			if got, want := new(edge).Suits(op, tt.spec, tt.usage), slices.Contains(allowed, op); got != want {
+			if got, want := suits(op, tt.spec, tt.usage), slices.Contains(allowed, op); got != want {
 				t.Errorf("%s %s %s: %v", tt.spec, tt.usage, op, got)
 			}
 		}
-		if new(edge).Suits("Fly", tt.spec, tt.usage) {
+		if suits("Fly", tt.spec, tt.usage) {
 			t.Error("an unknown operation is supported")
 		}
 	}

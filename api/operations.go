@@ -8,6 +8,7 @@ import (
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/policy"
+	"github.com/trentkms/trent/region/shape"
 )
 
 // service abbreviates the receiver of the operations' functions.
@@ -98,3 +99,9 @@ var byPermission = sync.OnceValue(func() map[string]*Row {
 
 // RowOf is the row of an operation of the model, nil for one that is not in it.
 func RowOf(operation string) *Row { return rows()[operation] }
+
+// suits reports whether the operation of a permission works with keys of a spec and usage.
+func suits(permission string, spec shape.KeySpec, usage shape.KeyUsageType) bool {
+	row := byPermission()[permission]
+	return row != nil && row.Suits(spec, usage)
+}

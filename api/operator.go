@@ -3,18 +3,16 @@ package api
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/api/audit"
-	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )
@@ -39,180 +37,172 @@ type OperatorAPI struct {
 	TrustRoot bool
 }
 
-// operatorDoor controls access to the operator API. A request must be signed for the service trent, by a named operator or by a principal of
-// the account that the region was made with. Identity policies must allow the principal's act, as far as policies can. Every request is
-// recorded.
-type operatorDoor struct {
-	server *Server
-	via    *Endpoint
-	api    *OperatorAPI
-}
-
-// operatorExchange is one request to the operator API.
+// operatorExchange is the protocol of the operator API, and its operation. A request must be signed for
+// the service trent, by a named operator or by a principal of the account that the region was made with.
 type operatorExchange struct {
 	exchange
-	api  *OperatorAPI
-	op   *operator.Operation // nil if there is nothing at the path
-	path string              // below OperatorPrefix
+	api      *OperatorAPI
+	inner    *http.Request       // with the path below OperatorPrefix
+	op       *operator.Operation // nil if there is nothing at the path
+	response *operatorResponse
 }
 
-// ServeHTTP implements http.Handler.
-func (d operatorDoor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	x := &operatorExchange{
-		exchange: exchange{srv: d.server, via: d.via, r: r, start: time.Now(), id: newID()}, api: d.api,
-		path: strings.TrimPrefix(r.URL.Path, OperatorPrefix),
-	}
-	defer x.wipe()
-	w.Header().Set("X-Amzn-Requestid", x.id)
-	x.pass(w, x)
+func (s *Server) serveOperator(w http.ResponseWriter, r *http.Request, via *Endpoint) {
+	x := &operatorExchange{exchange: exchange{srv: s, via: via, w: w, r: r}, api: s.operator, inner: r.Clone(r.Context())}
+	x.inner.URL.Path, x.inner.URL.RawPath = strings.TrimPrefix(r.URL.Path, OperatorPrefix), ""
+	x.serve(x)
 }
 
-// answer refuses the request, or hands it to the operator API, whose own bounds hold from here on, since some requests take longer than a
-// client's may.
-func (x *operatorExchange) answer(w http.ResponseWriter) {
-	if x.fault != nil {
-		x.refuse(w)
-		return
+// Decode implements pipeline.Protocol.
+func (x *operatorExchange) Decode(_ context.Context, r *pipeline.Request) (pipeline.Operation, error) {
+	if x.op = x.api.find(x.inner); x.op != nil && x.op.Level != operator.Socket {
+		r.Name = x.op.Action
 	}
-	q := x.r.Clone(region.WithAsker(x.r.Context(), region.Asker{By: x.call.Caller.ARN, AccessKeyID: x.call.Caller.AccessKeyID, RequestID: x.id}))
-	q.URL.Path, q.URL.RawPath = x.path, ""
-	q.Body, q.ContentLength = http.NoBody, int64(len(x.body))
-	if len(x.body) > 0 {
-		q.Body = readCloser{bytes.NewReader(x.body)}
-	}
-	a := &operatorAnswer{ResponseWriter: w, x: x}
-	x.api.Handler.ServeHTTP(a, q)
-	if !a.begun {
-		a.WriteHeader(http.StatusOK)
-	}
-	x.tally(a.status, a.size)
+	return x, x.readSignature(r.Body)
 }
 
-// readCloser is a reader with nothing to close.
-type readCloser struct{ *bytes.Reader }
+// Authenticate implements pipeline.Protocol. Only callers who are known learn which paths exist.
+func (x *operatorExchange) Authenticate(ctx context.Context, r *pipeline.Request) (*region.Caller, error) {
+	caller, err := x.srv.authn.Operator(ctx, &r.Call, &x.sig, x.bodyHash, operatorService)
+	if err != nil {
+		return nil, err
+	}
+	if r.Name != "" {
+		r.Label = operator.ActionPrefix + r.Name
+	}
+	if err := onlyKMS(caller, operatorService, r.Name); err != nil || r.Name != "" {
+		return caller, err
+	}
+	r.OmitRecord() // it is no operation
+	return caller, fault.New(fault.UnknownOperationException, "There is nothing at %s %s.", x.r.Method, x.inner.URL.Path)
+}
 
-// Close implements io.Closer.
-func (readCloser) Close() error { return nil }
+// Resolve implements pipeline.Operation. A named operator needs no policies.
+func (x *operatorExchange) Resolve(_ context.Context, r *pipeline.Request) error {
+	s, c := x.srv.service, &r.Call
+	if c.Caller.Kind == region.PrincipalOperator {
+		return nil
+	}
+	account := s.OperatorAccount(c.State)
+	if account == "" { // an action on nobody's resource would be allowed to administrators of every account
+		return fault.Unavailable(errors.New("the region has no operator's account"))
+	}
+	c.Targets = append(c.Targets, region.Target{Permission: r.Label, Account: account, ARN: s.OperatorARN(account)})
+	return nil
+}
 
-// run authenticates and authorizes the caller. Then answer performs the request.
-func (x *operatorExchange) run(ctx context.Context) (err error) {
-	if x.sig, err = sigv4.Parse(x.r); err != nil {
-		return signatureFault(err)
+// Authorize implements pipeline.Guarded: what no policy can allow takes a named operator.
+func (x *operatorExchange) Authorize(r *pipeline.Request) error {
+	caller, permission := r.Call.Caller, r.Label
+	beyond := x.op.NeedsNamed(x.inner.URL.Path, r.Body, r.Call.State)
+	if caller.Kind == region.PrincipalOperator {
+		if beyond && x.sig.Presigned { // anyone who has seen such a request could repeat it for days
+			return fault.Denied("%s is not allowed to a presigned request: sign it in the header Authorization.", permission)
+		}
+		return r.AuthorizeEndpoint(permission)
 	}
-	x.bodyHash = sha256.Sum256(x.body)
-	q := *x.r
-	u := *x.r.URL
-	u.Path, u.RawPath = x.path, ""
-	q.URL = &u
-	if x.op = x.api.find(&q); x.op != nil && x.op.Level != operator.Socket {
-		x.target = x.op.Action
+	if !beyond || x.api.TrustRoot && caller.Kind == region.PrincipalRoot && caller.Session == nil {
+		return nil
 	}
-	if err := x.begin(ctx, (*edge)(&x.exchange)); err != nil {
-		return err
+	return fault.Denied("User: %s is not authorized to perform: %s on resource: %s because no policy can allow what leads to key material or to other accounts. "+
+		"Do it on a node, over its admin socket, or as a named operator: 'trent operator operators add NAME' on a node makes the credentials.",
+		caller.ARN, permission, r.Call.Targets[0].ARN)
+}
+
+// Perform implements pipeline.Operation. The handler streams its response, and has deadlines of its
+// own, since some operations take longer than a client's request may.
+func (x *operatorExchange) Perform(_ context.Context, r *pipeline.Request) (any, error) {
+	caller := r.Call.Caller
+	q := x.inner.WithContext(region.WithAsker(x.r.Context(), region.Asker{By: caller.ARN, AccessKeyID: caller.AccessKeyID, RequestID: r.ID}))
+	q.Body, q.ContentLength = http.NoBody, int64(len(r.Body))
+	if len(r.Body) > 0 {
+		q.Body = io.NopCloser(bytes.NewReader(r.Body))
 	}
-	if err := x.authenticate(ctx); err != nil {
-		return err
-	}
-	caller := x.call.Caller
+	x.w.Header().Set("X-Amzn-Requestid", r.ID)
+	x.response = &operatorResponse{ResponseWriter: x.w, r: r}
+	x.api.Handler.ServeHTTP(x.response, q)
+	x.response.WriteHeader(http.StatusOK)
+	return nil, nil
+}
+
+// Describe implements pipeline.Operation.
+func (x *operatorExchange) Describe(_ *pipeline.Request, record *audit.Record, _ any) {
+	record.EventSource, record.ReadOnly = operatorSource, x.op.ReadOnly()
+	b := audit.AppendString([]byte(`{"method":`), x.r.Method)
+	record.RequestParameters = append(audit.AppendString(append(b, `,"path":`...), x.inner.URL.Path), '}')
+}
+
+// Wipe implements pipeline.Operation: the input is the body.
+func (*operatorExchange) Wipe(any) {}
+
+// Translate implements pipeline.Protocol.
+func (*operatorExchange) Translate(_ *pipeline.Request, err error) pipeline.Outcome {
+	o := pipeline.OutcomeOf(fault.From(err))
 	switch {
-	case caller.Kind == region.PrincipalService:
-		return fault.Denied("User: %s is not authorized to perform: %s:%s", caller.ARN, operatorService, x.target)
-	case x.target == "":
-		x.unrecorded = true // it is no operation
-		return fault.New(fault.UnknownOperationException, "There is nothing at %s %s.", x.r.Method, x.path)
+	case errors.Is(err, fault.UnknownOperationException):
+		o.Status = http.StatusNotFound
+	case o.Status < http.StatusInternalServerError:
+		o.Status = http.StatusForbidden
 	}
-	if err := x.admit(ctx); err != nil {
-		return err
+	o.Code = strconv.Itoa(o.Status)
+	return o
+}
+
+// Encode implements pipeline.Protocol.
+func (*operatorExchange) Encode(r *pipeline.Request, buf []byte) []byte {
+	if r.Outcome.Err == nil {
+		return buf
 	}
-	return x.authorize()
+	return appendOperatorError(buf, r.Outcome.Err.Error())
 }
 
-// audits reports whether a record is due before the answer begins: for a refusal. The answer itself has the record of what was performed.
-func (x *operatorExchange) audits() bool { return x.fault != nil && x.exchange.audits() }
-
-// writeRecord writes the record of a refusal.
-func (x *operatorExchange) writeRecord(ctx context.Context) error {
-	return x.record(ctx, x.fault.Code.AuditCode(), x.fault.Message)
+func appendOperatorError(b []byte, text string) []byte {
+	return append(audit.AppendString(append(b, `{"error":`...), text), "}\n"...)
 }
 
-// record writes the record of a call, with its error if there is one.
-func (x *operatorExchange) record(ctx context.Context, code, message string) error {
-	r := x.common()
-	r.EventSource, r.ReadOnly, r.ErrorCode, r.ErrorMessage = operatorSource, x.op.ReadOnly(), code, message
-	r.RequestParameters = append(append(audit.AppendString([]byte(`{"method":`), x.r.Method), `,"path":`...), append(audit.AppendString(nil, x.path), '}')...)
-	return x.srv.audit.Append(ctx, r.AppendJSON(nil))
-}
-
-// refuse answers a request that is not performed, and counts it.
-func (x *operatorExchange) refuse(w http.ResponseWriter) {
-	f := x.fault
-	status := f.Code.HTTPStatus()
+// Send implements pipeline.Protocol.
+func (x *operatorExchange) Send(r *pipeline.Request, response []byte) {
 	switch {
-	case errors.Is(f, fault.UnknownOperationException):
-		status = http.StatusNotFound
-	case status < http.StatusInternalServerError:
-		status = http.StatusForbidden
+	case r.Outcome.Err == nil:
+	case x.response != nil && x.response.begun:
+		panic(http.ErrAbortHandler) // the client must not take a part of the response for all of it
+	default:
+		x.w.Header().Set("Content-Type", "application/json")
+		x.exchange.Send(r, response)
 	}
-	text := f.Code.Name()
-	if f.Message != "" {
-		text += ": " + f.Message
-	}
-	writeOperatorError(w, status, text)
-	x.tally(status, len(text))
 }
 
-func writeOperatorError(w http.ResponseWriter, status int, text string) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]string{"error": text})
-}
-
-func (x *operatorExchange) tally(status, size int) {
-	name := "unknown"
-	if x.call.Caller != nil && x.target != "" {
-		name = operatorService + ":" + x.target
-	}
-	code := "OK"
-	if status >= http.StatusBadRequest {
-		code = strconv.Itoa(status)
-	}
-	x.srv.metrics.count(name, code, time.Since(x.start))
-	x.srv.metrics.worked(name, &x.exchange, size)
-}
-
-// operatorAnswer writes the call's record before the answer begins: without a record there is no answer.
-type operatorAnswer struct {
+// operatorResponse has the audit record written before the response begins.
+type operatorResponse struct {
 	http.ResponseWriter
-	x      *operatorExchange
-	status int
-	size   int // bytes written
-	begun  bool
-	mute   bool // the record could not be written
+	r     *pipeline.Request
+	begun bool
+	mute  bool // the record could not be written
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (a *operatorAnswer) WriteHeader(status int) {
+func (a *operatorResponse) WriteHeader(status int) {
 	if a.begun {
 		return
 	}
-	a.begun, a.status = true, status
-	code := ""
-	if status >= http.StatusBadRequest {
-		code = http.StatusText(status)
+	if a.begun = true; status >= http.StatusBadRequest {
+		a.r.Outcome = pipeline.Outcome{Status: status, Code: strconv.Itoa(status), AuditCode: http.StatusText(status)}
 	}
-	if err := a.x.record(context.Background(), code, ""); err != nil {
-		a.mute, a.status = true, http.StatusServiceUnavailable
-		writeOperatorError(a.ResponseWriter, a.status, "the audit log takes no record; the request was performed all the same")
+	if a.mute = a.r.Audit() != nil; !a.mute {
+		a.ResponseWriter.WriteHeader(status)
 		return
 	}
-	a.ResponseWriter.WriteHeader(status)
+	a.r.Outcome = pipeline.Outcome{Status: http.StatusServiceUnavailable, Code: "503"}
+	a.Header().Set("Content-Type", "application/json")
+	a.ResponseWriter.WriteHeader(http.StatusServiceUnavailable)
+	_, _ = a.ResponseWriter.Write(appendOperatorError(nil, "the audit log takes no record; the request was performed all the same"))
 }
 
 // Unwrap is for http.ResponseController, which sets deadlines.
-func (a *operatorAnswer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+func (a *operatorResponse) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
 // Flush implements http.Flusher.
-func (a *operatorAnswer) Flush() {
+func (a *operatorResponse) Flush() {
 	a.WriteHeader(http.StatusOK)
 	if f, ok := a.ResponseWriter.(http.Flusher); ok && !a.mute {
 		f.Flush()
@@ -220,11 +210,11 @@ func (a *operatorAnswer) Flush() {
 }
 
 // Write implements http.ResponseWriter.
-func (a *operatorAnswer) Write(b []byte) (int, error) {
+func (a *operatorResponse) Write(b []byte) (int, error) {
 	a.WriteHeader(http.StatusOK)
 	if a.mute {
 		return len(b), nil
 	}
-	a.size += len(b)
+	a.r.Streamed += len(b)
 	return a.ResponseWriter.Write(b)
 }

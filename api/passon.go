@@ -5,11 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
+	"maps"
 	"net/http"
-	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region/fault"
 )
 
@@ -19,8 +19,8 @@ import (
 
 // elsewhere returns the federated region that a request is signed for, "" if it is served here. A request that was passed on goes no
 // further. One that came through an endpoint with a policy stays here, since the other region does not know the policy.
-func (x *exchange) elsewhere() string {
-	if !x.srv.passes || x.sig == nil || x.via.from != "" || x.via.policy.Load() != nil {
+func (x *exchange) elsewhere(r *pipeline.Request) string {
+	if !x.srv.passes || x.via.from != "" || r.Client.Policy != nil {
 		return ""
 	}
 	name := x.sig.Scope().Region
@@ -46,13 +46,17 @@ const maxPassing = 128
 
 var errPassing = errors.New("too many requests wait for other regions")
 
-// passOn lets another region serve the request.
-func (x *exchange) passOn(ctx context.Context, to string) error {
+// passOn lets another region serve the request, if it is signed for one.
+func (x *exchange) passOn(ctx context.Context, r *pipeline.Request) error {
+	to := x.elsewhere(r)
+	if to == "" {
+		return nil
+	}
 	defer x.srv.passing.Add(-1)
 	if x.srv.passing.Add(1) > min(maxPassing, x.srv.maxInFlight/2) {
 		return fault.Unavailable(errPassing)
 	}
-	b, err := json.Marshal(x.forwarded())
+	b, err := json.Marshal(x.forwarded(r))
 	if err != nil {
 		return fault.Internal(err)
 	}
@@ -67,19 +71,15 @@ func (x *exchange) passOn(ctx context.Context, to string) error {
 		return fault.Unavailable(errors.New("region " + to + ": unreadable answer"))
 	}
 	x.passed = a
-	return nil
+	return pipeline.ErrAnswered
 }
 
-// answerPassed writes the other region's answer.
-func (x *exchange) answerPassed(w http.ResponseWriter) {
+// encodePassed appends the other region's answer.
+func (x *exchange) encodePassed(r *pipeline.Request, buf []byte) []byte {
 	defer clear(x.passed.Body)
-	h := w.Header()
-	for name, values := range x.passed.Header {
-		h[name] = values
-	}
-	w.WriteHeader(x.passed.Status)
-	_, _ = w.Write(x.passed.Body)
-	x.srv.metrics.count("unknown", "PassedOn", time.Since(x.start))
+	maps.Copy(x.w.Header(), x.passed.Header)
+	r.Label, r.Outcome = "unknown", pipeline.Outcome{Status: x.passed.Status, Code: "PassedOn"}
+	return append(buf, x.passed.Body...)
 }
 
 // ServePassed serves a request that another region has received and that is signed for this one. An error means that it was not served.
@@ -97,7 +97,6 @@ func (s *Server) ServePassed(ctx context.Context, from string, request []byte) (
 		return nil, err
 	}
 	via.from = from
-	r.Body = io.NopCloser(bytes.NewReader(f.Body))
 	w := &answerBuffer{header: make(http.Header)}
 	defer w.wipe()
 	if r.Method == http.MethodGet {
@@ -118,8 +117,8 @@ type answerBuffer struct {
 // Header implements http.ResponseWriter.
 func (w *answerBuffer) Header() http.Header { return w.header }
 
-// WriteHeader implements http.ResponseWriter. As net/http does, it copies the header: values in it can be memory of a pooled exchange.
-func (w *answerBuffer) WriteHeader(status int) { w.status, w.header = status, w.header.Clone() }
+// WriteHeader implements http.ResponseWriter.
+func (w *answerBuffer) WriteHeader(status int) { w.status = status }
 
 // Write implements http.ResponseWriter.
 func (w *answerBuffer) Write(b []byte) (int, error) { return w.body.Write(b) }

@@ -2,13 +2,11 @@ package api
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
-	"strings"
 	"time"
 
-	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )
@@ -16,12 +14,12 @@ import (
 // A question from another region comes with the request that the client signed there. If both regions have the same identities, this one
 // verifies the signature itself, so that the other one can neither invent a caller nor ask for more than the caller did.
 
-// proof is the request as the client has signed it, for a region that may want to verify that.
-func (x *exchange) proof() []byte {
-	if x.call.State == nil || x.call.State.FeatureLevel() < fsm.LevelConsents {
+// Proof implements pipeline.Prover.
+func (x *kmsExchange) Proof(r *pipeline.Request) []byte {
+	if r.Call.State.FeatureLevel() < fsm.LevelConsents {
 		return nil // once a region has brought a proof it always has to: all its nodes must know how
 	}
-	b, err := json.Marshal(x.forwarded())
+	b, err := json.Marshal(x.forwarded(r))
 	if err != nil {
 		return nil
 	}
@@ -40,7 +38,7 @@ func (s *Server) askedBy(ctx context.Context, st *fsm.State, from string, q *reg
 	case st.Proves(from):
 		return nil, false, fault.New(fault.AccessDeniedException, "Region %s has not shown who is calling.", from)
 	}
-	caller, err = s.authn.claimed(st, &q.Caller, now)
+	caller, err = s.authn.Claimed(st, &q.Caller, now)
 	return caller, false, err
 }
 
@@ -55,25 +53,20 @@ func (s *Server) prove(ctx context.Context, st *fsm.State, from string, q *regio
 	if err != nil {
 		return nil, denied
 	}
-	x := &exchange{srv: s, via: via, r: r, start: time.Now(), id: f.RequestID, from: from, body: f.Body, bodyHash: sha256.Sum256(f.Body)}
-	x.target = strings.TrimPrefix(r.Header.Get("X-Amz-Target"), targetPrefix)
-	if err := x.decode(); err != nil || x.op == nil || x.invalid != nil || !q.TakeSigned(s.service.Region(), x.in) {
+	x := &kmsExchange{exchange: exchange{srv: s, via: via, r: r}}
+	err = x.decode(&pipeline.Request{Body: f.Body})
+	if err != nil || x.call.op == nil || x.call.invalid != nil || !q.TakeSigned(s.service.Region(), x.call.in) {
 		return nil, denied
 	}
-	if x.sig, err = sigv4.Parse(r); err != nil {
-		return nil, signatureFault(err)
-	}
-	x.call.State, x.call.Now = st, now
-	if err := x.authenticate(ctx, scope{from, signedService}); err != nil {
+	if err := x.readSignature(f.Body); err != nil {
 		return nil, err
 	}
-	if x.call.Caller.Kind == region.PrincipalService {
-		if err := x.serviceCall(ctx, st, now); err != nil {
-			return nil, err
-		}
+	caller, err := x.signer(ctx, &region.Call{State: st, Now: now}, from)
+	if err != nil {
+		return nil, err
 	}
-	if x.call.Caller.Account != q.Account {
+	if caller.Account != q.Account {
 		return nil, denied
 	}
-	return x.call.Caller, nil
+	return caller, nil
 }

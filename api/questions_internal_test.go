@@ -1,9 +1,9 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"net/url"
 	"reflect"
 	"slices"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/api/query"
+	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/policy"
 )
@@ -25,26 +26,51 @@ type Question struct {
 // Questions resolves a call of an operation as the pipeline does, and shows each question that it puts to the policy engine. Of the members
 // the input has those that the operation knows.
 func (s *Server) Questions(c region.Call, service, operation string, members map[string]any, look func(Question)) error {
-	x := newExchange(s, new(Endpoint), &http.Request{RemoteAddr: "192.0.2.1:1", Header: http.Header{}})
-	defer x.release()
-	x.call, x.target = c, operation
-	x.call.Edge = (*edge)(x)
-	if err := s.resolve(x, service, operation, members); err != nil {
-		return err
-	}
-	for i := range x.call.Targets {
-		t := &x.call.Targets[i]
-		req, err := s.authz.request(x, t)
-		if err != nil {
+	x := &questionsExchange{caller: c.Caller, ask: func(r *pipeline.Request) error {
+		c.Edge, r.Name = r.Call.Edge, operation
+		r.Call = c
+		if err := s.resolve(&r.Call, service, operation, members); err != nil {
 			return err
 		}
-		look(Question{s.authz.action(t.Permission), t.ARN, req})
-	}
-	return nil
+		for i := range r.Call.Targets {
+			t := &r.Call.Targets[i]
+			req, err := r.Question(t)
+			if err != nil {
+				return err
+			}
+			look(Question{req.Action, t.ARN, req})
+		}
+		return pipeline.ErrAnswered
+	}}
+	s.pipeline.Serve(context.Background(), pipeline.Client{Addr: "192.0.2.1:1"}, x)
+	return x.err
 }
 
+// questionsExchange is a protocol that stops when its request is resolved.
+type questionsExchange struct {
+	regionExchange
+	caller *region.Caller
+	ask    func(*pipeline.Request) error
+	err    error
+}
+
+func (x *questionsExchange) Decode(_ context.Context, r *pipeline.Request) (pipeline.Operation, error) {
+	r.OmitRecord()
+	return x, nil
+}
+
+func (x *questionsExchange) Authenticate(context.Context, *pipeline.Request) (*region.Caller, error) {
+	return x.caller, nil
+}
+
+func (*questionsExchange) Throttle(context.Context, *pipeline.Request, pipeline.Stage) error {
+	return nil
+}
+func (x *questionsExchange) Resolve(_ context.Context, r *pipeline.Request) error { return x.ask(r) }
+func (x *questionsExchange) Send(r *pipeline.Request, _ []byte)                   { x.err = r.Outcome.Err }
+
 // resolve decodes the members as the operation's protocol does, and finds what they are about.
-func (s *Server) resolve(x *exchange, service, operation string, members map[string]any) error {
+func (s *Server) resolve(c *region.Call, service, operation string, members map[string]any) error {
 	known := s.MembersOf(service, operation, members)
 	if service == "kms" {
 		op := s.ops[operation]
@@ -56,7 +82,7 @@ func (s *Server) resolve(x *exchange, service, operation string, members map[str
 		if invalid, err := op.input.Decode(body, in); err != nil || invalid != nil {
 			return fmt.Errorf("%v, %v", invalid, err)
 		}
-		r := s.service.NewResolver(&x.call, op.Name, op.Aliases, op.CrossAccount)
+		r := s.service.NewResolver(c, op.Name, op.Aliases, op.CrossAccount)
 		return in.Resolve(&r)
 	}
 	op, values := s.door(service).Operations[operation], url.Values{}
@@ -71,11 +97,11 @@ func (s *Server) resolve(x *exchange, service, operation string, members map[str
 	if err != nil || invalid != nil {
 		return fmt.Errorf("%v, %v", invalid, err)
 	}
-	return op.Resolve(s.service, &x.call, in)
+	return op.Resolve(s.service, c, in)
 }
 
 func (s *Server) door(service string) *query.API {
-	return s.doors[slices.IndexFunc(s.doors, func(a *query.API) bool { return a.Service == service })]
+	return s.queryAPIs[slices.IndexFunc(s.queryAPIs, func(a *query.API) bool { return a.Service == service })]
 }
 
 // MembersOf are those of the members that an operation has.

@@ -5,20 +5,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/trentkms/trent/api/throttle"
-	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
 	"github.com/trentkms/trent/region/shape"
-	"github.com/trentkms/trent/region/work"
 )
 
 // AnswerRegion answers another region's question (region.Question): whether its caller may make a replica, or a replica the primary,
@@ -27,26 +25,12 @@ import (
 // written by the change that follows.
 func (s *Server) AnswerRegion(ctx context.Context, from string, question []byte) ([]byte, error) {
 	var q region.Question
-	if err := json.Unmarshal(question, &q); err != nil {
+	if err := json.Unmarshal(question, &q); err != nil || !validClaim(&q) {
 		return nil, errors.New("unreadable question")
 	}
-	if !validClaim(&q) {
-		return nil, errors.New("unreadable question")
-	}
-	st, err := s.service.View(ctx)
-	if err != nil {
-		return nil, errors.New("the region cannot read its state now")
-	}
-	v, err := s.decideFor(ctx, st, from, &q)
-	if err != nil {
-		f := fault.From(err)
-		if f.Code == fault.InternalFailure || f.Code == fault.ServiceUnavailable {
-			s.log.Error("a request from another region could not be decided", "error", f)
-			return nil, errors.New("the question could not be decided")
-		}
-		v = &region.Verdict{Fault: f.Code.Name(), Message: f.Message}
-	}
-	return json.Marshal(v)
+	x := &regionExchange{kmsCall: kmsCall{srv: s}, from: from, q: &q}
+	s.pipeline.Serve(ctx, pipeline.Client{Addr: q.Caller.SourceIP, UserAgent: q.Caller.UserAgent, RequestID: q.RequestID}, x)
+	return x.reply, x.undecided
 }
 
 // maxAgent is the size of all headers that listeners accept, in bytes.
@@ -67,117 +51,95 @@ func validClaim(q *region.Question) bool {
 		!strings.ContainsFunc(c.AccessKeyID, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-func (s *Server) decideFor(ctx context.Context, st *fsm.State, from string, q *region.Question) (*region.Verdict, error) {
-	x, proven, err := s.foreignExchange(ctx, st, from, q)
-	if err != nil {
+// regionExchange is the protocol of such a question, and its operation.
+type regionExchange struct {
+	kmsCall
+	from      string
+	q         *region.Question
+	proven    bool // this region has verified the client's signature
+	byService bool // the record shows that the service acts for the caller
+	reply     []byte
+	undecided error
+}
+
+// Read implements pipeline.Protocol: the question has been read.
+func (*regionExchange) Read(*pipeline.Request) error { return nil }
+
+// Decode implements pipeline.Protocol.
+func (x *regionExchange) Decode(_ context.Context, r *pipeline.Request) (pipeline.Operation, error) {
+	if name := x.q.Operation; name == "CreateKey" || name == "UpdatePrimaryRegion" {
+		r.Name, r.Label, x.op = name, "region:"+name, x.srv.ops[name]
+	}
+	return x, nil
+}
+
+// Authenticate implements pipeline.Protocol. The input is taken afterwards, since what the client has signed
+// replaces what the question says.
+func (x *regionExchange) Authenticate(ctx context.Context, r *pipeline.Request) (caller *region.Caller, err error) {
+	q := x.q
+	if q.Account != q.Caller.Account {
+		return nil, fault.New(fault.UnsupportedOperationException, "Related multi-Region keys are of one account.")
+	}
+	if caller, x.proven, err = x.srv.askedBy(ctx, r.Call.State, x.from, q); err != nil {
 		return nil, err
 	}
-	defer x.release()
-	var v *region.Verdict
-	switch q.Operation {
+	switch r.Name {
 	case "CreateKey":
-		v, err = x.decideReplica(ctx, q)
+		x.in = region.ReplicaInput(q)
 	case "UpdatePrimaryRegion":
-		v, err = x.decidePrimary(ctx, q)
+		x.in = &region.UpdatePrimaryRegionInput{KeyID: q.KeyID, PrimaryRegion: q.PrimaryRegion}
 	default:
 		return nil, fault.New(fault.UnsupportedOperationException, "%s is not supported in this Region.", q.Operation)
 	}
-	if err == nil {
-		if err := s.service.Consent(ctx, &x.call, from, proven, q, v); err != nil {
-			return nil, fault.Unavailable(err)
-		}
-		return v, nil
+	if !x.proven {
+		r.Call.Note("callerNamedByRegion", x.from) // the region on whose word the record names the caller
 	}
-	if !x.unrecorded {
-		x.fault = fault.From(err)
-		if err := x.writeRecord(ctx); err != nil {
-			return nil, recordFault(err)
-		}
-	}
-	return nil, err
+	return caller, nil
 }
 
-// replicaCharge is how often a replica counts as CreateKey in its region: the original tries it first.
-const replicaCharge = 2
-
-// chargeForeign counts an operation of another region against the caller's quota here.
-func (x *exchange) chargeForeign(ctx context.Context, times int) error {
-	if !x.metered() {
+// Throttle implements pipeline.Metered. A replica counts twice as CreateKey, as in AWS.
+func (x *regionExchange) Throttle(ctx context.Context, r *pipeline.Request, stage pipeline.Stage) error {
+	if stage != pipeline.CallerQuotas {
 		return nil
 	}
-	for range times {
-		if err := x.count(ctx, throttle.Key{Scope: x.call.Caller.Account, Quota: x.op.ownQuota()}); err != nil {
-			return err
-		}
+	if err := x.kmsCall.Throttle(ctx, r, stage); err != nil || r.Name != "CreateKey" {
+		return err
+	}
+	return x.kmsCall.Throttle(ctx, r, stage)
+}
+
+// Resolve implements pipeline.Operation.
+func (x *regionExchange) Resolve(_ context.Context, r *pipeline.Request) error {
+	x.resolver = x.srv.service.NewResolver(&r.Call, r.Name, false, false)
+	if err := x.in.Resolve(&x.resolver); err != nil {
+		return err
+	}
+	if in, ok := x.in.(*region.UpdatePrimaryRegionInput); ok {
+		in.KeyID = r.Call.Targets[0].ARN // the record names the replica
 	}
 	return nil
 }
 
-// foreignExchange is an exchange for a request that another region has received. Address and client are those of the caller.
-func (s *Server) foreignExchange(ctx context.Context, st *fsm.State, from string, q *region.Question) (x *exchange, proven bool, err error) {
-	if q.Account != q.Caller.Account {
-		return nil, false, fault.New(fault.UnsupportedOperationException, "Related multi-Region keys are of one account.")
+// Perform implements pipeline.Operation.
+func (x *regionExchange) Perform(ctx context.Context, r *pipeline.Request) (any, error) {
+	decide := x.decidePrimary
+	if r.Name == "CreateKey" {
+		decide = x.decideReplica
 	}
-	caller, proven, err := s.askedBy(ctx, st, from, q)
+	v, err := decide(&r.Call)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	r := &http.Request{RemoteAddr: q.Caller.SourceIP, Header: http.Header{"User-Agent": {q.Caller.UserAgent}}}
-	x = newExchange(s, new(Endpoint), r)
-	x.id, x.target, x.op, x.work = q.RequestID, q.Operation, s.ops[q.Operation], work.New(ctx)
-	x.call = region.Call{
-		State: st, Now: s.service.Now(), RequestID: q.RequestID, EventID: x.event, Operation: q.Operation, Edge: (*edge)(x), Caller: caller, Work: &x.work,
-		Targets: x.room.targets[:0], Decisions: x.room.decisions[:0], Resources: x.room.resources[:0],
+	r.OmitRecord() // the change that follows writes v.Record
+	if err := x.srv.service.Consent(ctx, &r.Call, x.from, x.proven, x.q, v); err != nil {
+		return nil, fault.Unavailable(errors.New(err.Error())) // no retry here: the other region asks again
 	}
-	if !proven {
-		x.call.Note("callerNamedByRegion", from) // the region on whose word the record names the caller
-	}
-	return x, proven, nil
+	return v, nil
 }
 
-// claimed is the principal that another region has authenticated, as it stands in this region's state.
-func (a *authenticator) claimed(st *fsm.State, c *region.Claim, now time.Time) (*region.Caller, error) {
-	denied := fault.New(fault.AccessDeniedException, "The caller is not known in Region %s.", a.service.Region())
-	if err := a.service.FreshIdentities(st); err != nil {
-		return nil, err
-	}
-	if st.Account(c.Account) == nil {
-		return nil, denied
-	}
-	if s := c.Session; s != nil {
-		if s.Account != c.Account || s.Principal != c.Principal || !now.Before(s.Expires) {
-			return nil, denied
-		}
-		if row := st.Identity(s.Principal); s.Principal != region.RootPrincipal && (row == nil || row.Account != c.Account) {
-			return nil, denied
-		}
-		return a.sessionCaller(st, &opened{session: s}, c.AccessKeyID)
-	}
-	if row := st.Identity(c.Principal); c.Principal != region.RootPrincipal && (row == nil || row.Account != c.Account) {
-		return nil, denied
-	}
-	caller, err := a.principal(st, c.Account, c.Principal, nil, nil)
-	if err == nil {
-		caller.AccessKeyID = c.AccessKeyID
-	}
-	return caller, err
-}
-
-// decideReplica decides whether a replica may be made here: kms:CreateKey, kms:TagResource, the key policy, the quotas.
-func (x *exchange) decideReplica(ctx context.Context, q *region.Question) (*region.Verdict, error) {
-	c, s := &x.call, x.srv.service
-	in := region.ReplicaInput(q)
-	x.in = in
-	if err := x.chargeForeign(ctx, replicaCharge); err != nil {
-		return nil, err
-	}
-	r := s.NewResolver(c, "CreateKey", false, false)
-	if err := in.Resolve(&r); err != nil {
-		return nil, err
-	}
-	if err := x.authorize(); err != nil {
-		return nil, err
-	}
+// decideReplica decides whether a replica may be made here: the key policy and the quotas.
+func (x *regionExchange) decideReplica(c *region.Call) (*region.Verdict, error) {
+	s, q := x.srv.service, x.q
 	k, out, err := s.PlanReplica(c, q)
 	if err != nil {
 		return nil, err
@@ -192,21 +154,8 @@ func (x *exchange) decideReplica(ctx context.Context, q *region.Question) (*regi
 }
 
 // decidePrimary decides whether the replica here may be made the primary.
-func (x *exchange) decidePrimary(ctx context.Context, q *region.Question) (*region.Verdict, error) {
-	c, s := &x.call, x.srv.service
-	in := &region.UpdatePrimaryRegionInput{KeyID: q.KeyID, PrimaryRegion: q.PrimaryRegion}
-	x.in = in
-	if err := x.chargeForeign(ctx, 1); err != nil {
-		return nil, err
-	}
-	r := s.NewResolver(c, "UpdatePrimaryRegion", false, false)
-	if err := in.Resolve(&r); err != nil {
-		return nil, err
-	}
-	in.KeyID = c.Targets[0].ARN // the record names the replica
-	if err := x.authorize(); err != nil {
-		return nil, err
-	}
+func (x *regionExchange) decidePrimary(c *region.Call) (*region.Verdict, error) {
+	s, q := x.srv.service, x.q
 	k := c.Key()
 	if q.PrimaryRegion != s.Region() || !k.Replica() {
 		return nil, fault.NotMultiRegionPrimary(c.Targets[0].ARN)
@@ -219,32 +168,45 @@ func (x *exchange) decidePrimary(ctx context.Context, q *region.Question) (*regi
 	if keystate.Compute(facts) != shape.KeyStateEnabled {
 		return nil, fault.Updating(c.Targets[0].ARN)
 	}
-	return &region.Verdict{Record: x.recordFor(serviceName)}, nil
+	x.byService = true
+	return &region.Verdict{Record: c.Edge.Record(c, nil)}, nil
 }
 
-// serviceName is the service that acts for the caller in the second region.
-const serviceName = "kms.amazonaws.com"
-
-// recordFor renders the record of a success in which the service acts for the caller.
-func (x *exchange) recordFor(service string) []byte {
-	r := x.record()
-	r.UserIdentity.InvokedBy = service
-	r.ResponseElements = x.responseElements(nil)
-	return r.AppendJSON(nil)
-}
-
-// Claim implements region.Edge.
-func (e *edge) Claim(c *region.Call) region.Claim {
-	x := (*exchange)(e)
-	m := region.Claim{
-		Account: c.Caller.Account, Principal: region.RootPrincipal, AccessKeyID: c.Caller.AccessKeyID, Session: c.Caller.Session,
-		SourceIP: clientIP(x.r.RemoteAddr), UserAgent: x.r.UserAgent(), Signed: x.proof(),
+// Describe implements pipeline.Operation.
+func (x *regionExchange) Describe(r *pipeline.Request, record *audit.Record, out any) {
+	if x.kmsCall.Describe(r, record, out); x.byService {
+		record.UserIdentity.InvokedBy = "kms.amazonaws.com"
 	}
-	if c.Caller.Standing != nil {
-		m.Principal = c.Caller.Standing.Identity.ID
-	}
-	return m
 }
+
+// Wipe implements pipeline.Operation: question and verdict have no secrets.
+func (*regionExchange) Wipe(any) {}
+
+// Translate implements pipeline.Protocol.
+func (*regionExchange) Translate(_ *pipeline.Request, err error) pipeline.Outcome {
+	return pipeline.OutcomeOf(fault.From(err))
+}
+
+// Encode implements pipeline.Protocol.
+func (x *regionExchange) Encode(r *pipeline.Request, buf []byte) []byte {
+	v, o := r.Output, &r.Outcome
+	switch {
+	case errors.Is(o.Err, pipeline.ErrNoState):
+		x.undecided = errors.New("the region cannot read its state now")
+	case o.Code == fault.InternalFailure.Name(), o.Code == fault.ServiceUnavailable.Name():
+		x.srv.log.Error("a request from another region could not be decided", "region", x.from, "error", o.Err)
+		x.undecided, o.Err = errors.New("the question could not be decided"), nil // it is logged
+	default:
+		if o.Err != nil {
+			v = &region.Verdict{Fault: o.Code, Message: o.Message}
+		}
+		x.reply, x.undecided = json.Marshal(v)
+	}
+	return append(buf, x.reply...)
+}
+
+// Send implements pipeline.Protocol: AnswerRegion returns the reply.
+func (*regionExchange) Send(*pipeline.Request, []byte) {}
 
 // SynchronizedRecord renders the record of one synchronization of a multi-Region key: it names the primary's key and region only.
 func SynchronizedRecord(partition string, now func() time.Time) func(account, keyID, primary string) []byte {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/xks"
 )
 
@@ -21,7 +22,7 @@ type health struct {
 }
 
 // healthStatus reports whether the region's nodes can encrypt and decrypt.
-func (x *exchange) healthStatus(ctx context.Context) (any, error) {
+func (x *exchange) healthStatus(ctx context.Context, _ *fsm.State) (any, error) {
 	s := x.srv
 	s.health.mu.Lock()
 	defer s.health.mu.Unlock()

@@ -2,16 +2,18 @@ package xksproxy
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/envelope"
+	"github.com/trentkms/trent/region/fault"
 )
 
 // maxAAD is the longest associated data in bytes.
@@ -26,8 +28,6 @@ type request struct {
 	IntegrityBy     string               `json:"ciphertextDataIntegrityValueAlgorithm"`
 	xks.Ciphertext
 }
-
-func (in *request) wipe() { clear(in.Plaintext) }
 
 // parse reads the body. The caller must wipe the result, even if there is an error.
 func (x *exchange) parse() (*request, error) {
@@ -80,76 +80,89 @@ func (x *exchange) check(in *request) error {
 	return nil
 }
 
-func sumOf(body []byte) [sha256.Size]byte { return sha256.Sum256(body) }
-
 // errMethod refuses other methods than POST.
 var errMethod = errors.New("the method is not POST")
 
 // refuse returns an error of the specification. The text is for the caller.
 func refuse(cause xks.Cause, text string) error { return &xks.Error{Cause: cause, Detail: text} }
 
-// failure translates an error of the region into one of the protocol. The original text stays in the log.
-func failure(ctx context.Context, err error) error {
-	if _, ok := errors.AsType[*xks.Error](err); ok || err == nil || errors.Is(err, errMethod) {
-		return err
+// errLate marks a failure that came after the request's deadline.
+var errLate = errors.New("the deadline has passed")
+
+func late(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("%w: %w", errLate, err)
 	}
-	if errors.Is(err, region.ErrServedCiphertext) {
-		return refuse(xks.InvalidCiphertextException, "The ciphertext, its metadata or its associated data is not valid.")
-	}
-	if ctx.Err() != nil {
-		return &failed{refuse(xks.DependencyTimeoutException, "The key manager did not answer in time."), err}
-	}
-	return &failed{refuse(xks.InternalException, "The key manager failed."), err}
+	return err
 }
 
-// failed is an answer with the cause for the operator's log.
-type failed struct {
-	error
-	cause error
+// Translate implements pipeline.Protocol. The original error is for the log.
+func (x *exchange) Translate(_ *pipeline.Request, err error) pipeline.Outcome {
+	cause, text := xks.InternalException, "The key manager failed."
+	switch refused, own := errors.AsType[*xks.Error](err); {
+	case own:
+		cause, text = refused.Cause, refused.Detail
+	case errors.Is(err, errMethod):
+		return pipeline.Outcome{Status: http.StatusMethodNotAllowed, Err: err}
+	case errors.Is(err, fault.RequestEntityTooLargeException): // its signature cannot be checked
+		cause, text = xks.UnsupportedOperationException, "The request is larger than this proxy takes."
+	case errors.Is(err, fault.RequestAbortedException):
+		cause, text = xks.ValidationException, "The request body could not be read."
+	case errors.Is(err, pipeline.ErrBusy), errors.Is(err, pipeline.ErrCrowded):
+		cause, text = xks.ThrottlingException, "Too many requests are in flight."
+	case errors.Is(err, pipeline.ErrNoState):
+		cause, text = xks.DependencyTimeoutException, "The region cannot be read now."
+	case errors.Is(err, region.ErrServedCiphertext):
+		cause, text = xks.InvalidCiphertextException, "The ciphertext, its metadata or its associated data is not valid."
+	case errors.Is(err, pipeline.ErrNoRecord):
+		text, x.failed = "The request cannot be recorded.", true
+	case errors.Is(err, errLate):
+		cause, text, x.failed = xks.DependencyTimeoutException, "The key manager did not answer in time.", true
+	default:
+		x.failed = true
+	}
+	return pipeline.Outcome{Status: cause.Status(), Code: cause.String(), AuditCode: cause.String(), Message: text, Err: err}
 }
 
-func (f *failed) Unwrap() error { return f.error }
-
-// answer writes the answer and ends the event.
-func (x *exchange) answer(w http.ResponseWriter, out any, err error) {
-	s := x.srv
-	status, result := http.StatusOK, "OK"
-	h := w.Header()
-	h.Set("Content-Type", "application/json")
-	h.Set("Cache-Control", "no-store")
+// Encode implements pipeline.Protocol.
+func (x *exchange) Encode(r *pipeline.Request, buf []byte) []byte {
+	o, out := &r.Outcome, r.Output
+	if o.Status == http.StatusMethodNotAllowed {
+		return buf
+	}
+	if o.Err != nil {
+		out = &xks.ErrorResponse{Name: o.Code, Message: o.Message}
+	}
+	body, err := json.Marshal(out)
 	if err != nil {
-		refused, ok := errors.AsType[*xks.Error](err)
-		if !ok {
-			w.Header().Set("Allow", http.MethodPost)
-			w.WriteHeader(http.StatusMethodNotAllowed)
-			return
-		}
-		status, result = refused.Cause.Status(), refused.Cause.String()
-		out = &xks.ErrorResponse{Name: result, Message: refused.Detail}
-	}
-	body, encodeErr := json.Marshal(out)
-	if encodeErr != nil {
-		status = http.StatusInternalServerError
+		o.Status = http.StatusInternalServerError
 	}
 	defer clear(body)
-	w.WriteHeader(status)
-	_, _ = w.Write(body)
-	store := ""
-	if x.accessKeyID != "" {
-		store = x.store.Name // otherwise anybody could fill the metrics with names
-	}
-	s.cfg.Metrics.observe(store, x.operation, result, time.Since(x.begun))
-	x.log(err, status)
+	return append(buf, body...)
 }
 
-// log logs what went wrong on this side, and requests whose caller is unknown.
-func (x *exchange) log(err error, status int) {
-	s := x.srv
-	if f, ok := errors.AsType[*failed](err); ok && status >= http.StatusInternalServerError {
-		s.cfg.Logger.Error("a request to a served store failed", "store", x.store.Name, "operation", x.operation, "key", x.key, "error", f.cause)
-		return
+// Send implements pipeline.Protocol.
+func (x *exchange) Send(r *pipeline.Request, response []byte) {
+	h := x.w.Header()
+	h.Set("Content-Type", "application/json")
+	h.Set("Cache-Control", "no-store")
+	if r.Outcome.Status == http.StatusMethodNotAllowed {
+		h.Set("Allow", http.MethodPost)
+	} else {
+		x.report(r)
 	}
-	if err != nil && x.accessKeyID == "" {
+	x.w.WriteHeader(r.Outcome.Status)
+	_, _ = x.w.Write(response)
+}
+
+// report counts the request, and logs what went wrong on this side and callers who are not known. The
+// metrics name a store only for its own callers, since anybody could fill them with names.
+func (x *exchange) report(r *pipeline.Request) {
+	s, err := x.srv, r.Outcome.Err
+	s.cfg.Metrics.observe(r.Tenant, x.operation, r.Outcome.Code, time.Since(r.Start))
+	if x.failed {
+		s.cfg.Logger.Error("a request to a served store failed", "path", x.path, "store", r.Tenant, "operation", x.operation, "key", x.key, "error", err)
+	} else if err != nil && r.Tenant == "" {
 		if told, left := s.unknown.Tell(time.Now(), throttle.Key{}); told {
 			s.cfg.Logger.Info("a request to a served store was refused before its caller was known", "from", x.r.RemoteAddr, "error", err, "notShown", left)
 		}

@@ -2,18 +2,18 @@ package xksproxy
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
-	"io"
 	"log/slog"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region"
 )
 
@@ -25,7 +25,7 @@ const (
 	maxPlaintext = 32 << 10
 	// timeout is when no caller waits for the answer any more: AWS KMS gives up after 250 ms.
 	timeout            = 2 * time.Second
-	defaultMaxInFlight = 512
+	defaultMaxInFlight = 640
 )
 
 // AuditLog is where records are written. *audit.Log implements it.
@@ -45,7 +45,8 @@ type Config struct {
 	Fleet func(ctx context.Context) (nodes int, hsms []xks.EKMDetails)
 	// Ready reports to load balancers whether the node serves.
 	Ready func() bool
-	// MaxInFlight bounds the requests that are processed at one time; more are throttled. 512 if 0.
+	// MaxInFlight bounds the requests that are processed at one time; more are throttled. One store
+	// gets at most four fifths. 640 if 0.
 	MaxInFlight int
 }
 
@@ -53,7 +54,7 @@ type Config struct {
 type Server struct {
 	cfg      Config
 	keys     *sigv4.KeyCache[*fsm.ServedStore]
-	inFlight atomic.Int64
+	pipeline *pipeline.Pipeline
 	// unknown samples the log lines about requests without a valid signature, since anybody who reaches the node can cause them.
 	unknown throttle.Sampler
 	health  health
@@ -70,29 +71,43 @@ func New(cfg Config) *Server {
 	if cfg.Metrics == nil {
 		cfg.Metrics = NewMetrics()
 	}
-	return &Server{cfg: cfg, keys: sigv4.NewKeyCache[*fsm.ServedStore](fsm.MaxServedStores)}
+	// The proxy has slots of its own, since AWS KMS cannot wait for other clients. Send counts and logs.
+	p := pipeline.New(pipeline.Config{Service: cfg.Service, Audit: cfg.Audit, Slots: cfg.MaxInFlight, Timeout: timeout})
+	return &Server{cfg: cfg, pipeline: p, keys: sigv4.NewKeyCache[*fsm.ServedStore](fsm.MaxServedStores)}
 }
 
 // Serves reports whether a request is for this API, by its path.
 func Serves(r *http.Request) bool { return strings.Contains(r.URL.Path, xks.PathSuffix+"/") }
 
-// exchange is one request with its state. It belongs to one goroutine.
+// exchange is the proxy's protocol for one request, and its operation. The order of the checks is visible to
+// callers: path, signature, body, key, policy, sizes, state of the key.
 type exchange struct {
-	srv   *Server
-	r     *http.Request
-	begun time.Time
-	body  []byte
+	srv  *Server
+	w    http.ResponseWriter
+	r    *http.Request
+	body []byte
 
-	operation, key string // as named in the path
-	store          *fsm.ServedStore
-	accessKeyID    string // "" before the caller is known
-	metadata       *xks.RequestMetadata
-	kms            *fsm.Key // behind the external key id
-	decidedBy      string   // the statement of the store's policy
+	path, operation, key string // as the URL names them; path is the store's
+	perform              func(*exchange, context.Context, *fsm.State) (any, error)
+	store                *fsm.ServedStore
+	in                   *request
+	metadata             *xks.RequestMetadata
+	row                  *fsm.ServedKey
+	kms                  *fsm.Key // behind the external key id
+	enabled              bool
+	decidedBy            string // the statement of the store's policy
+	failed               bool   // on this side
 }
 
 // operations are the operations on a key, by the last part of the path.
-var operations = map[string]string{"metadata": xks.GetKeyMetadata, "encrypt": xks.Encrypt, "decrypt": xks.Decrypt}
+var operations = map[string]struct {
+	name    string
+	perform func(*exchange, context.Context, *fsm.State) (any, error)
+}{
+	"metadata": {xks.GetKeyMetadata, (*exchange).keyMetadata},
+	"encrypt":  {xks.Encrypt, (*exchange).encrypt},
+	"decrypt":  {xks.Decrypt, (*exchange).decrypt},
+}
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -102,157 +117,150 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		return
 	}
-	x := &exchange{srv: s, r: r, begun: time.Now()}
-	defer func() { clear(x.body) }()
-	out, err := x.run()
-	if x.accessKeyID != "" {
-		if failed := x.record(err); failed != nil {
-			s.cfg.Logger.Error("a call to a served store could not be recorded, so it was refused", "error", failed)
-			wipe(out)
-			out, err = nil, refuse(xks.InternalException, "The request cannot be recorded.")
-		}
-	}
-	defer wipe(out)
-	x.answer(w, out, err)
+	s.pipeline.Serve(r.Context(), pipeline.Client{Addr: r.RemoteAddr, UserAgent: r.UserAgent()}, &exchange{srv: s, w: w, r: r})
 }
 
-// wipe clears a plaintext after it was sent.
-func wipe(out any) {
-	if d, ok := out.(*xks.DecryptResponse); ok && d != nil {
-		clear(d.Plaintext)
-	}
-}
-
-// run processes the request from start to end.
-func (x *exchange) run() (out any, err error) {
-	s := x.srv
+// Read implements pipeline.Protocol.
+func (x *exchange) Read(r *pipeline.Request) error {
 	path := strings.TrimLeft(x.r.URL.Path, "/") // callers without a prefix may send two
 	at := strings.LastIndex(path, xks.PathSuffix[1:]+"/")
 	if at < 0 || !x.split(path[at+len(xks.PathSuffix):]) {
-		return nil, refuse(xks.InvalidURIPathException, "There is no operation at this path.")
+		return refuse(xks.InvalidURIPathException, "There is no operation at this path.")
 	}
 	if x.r.Method != http.MethodPost {
-		return nil, errMethod
+		return errMethod
 	}
-	// The body comes first: a request counts as in flight once it is here, so that clients that send slowly hold no place.
-	if x.body, err = io.ReadAll(io.LimitReader(x.r.Body, maxBody+1)); err != nil {
-		return nil, refuse(xks.ValidationException, "The request body could not be read.")
-	}
-	if len(x.body) > maxBody { // its signature cannot be checked
-		return nil, refuse(xks.UnsupportedOperationException, "The request is larger than this proxy takes.")
-	}
-	defer s.inFlight.Add(-1)
-	if s.inFlight.Add(1) > int64(s.cfg.MaxInFlight) {
-		return nil, refuse(xks.ThrottlingException, "Too many requests are in flight.")
-	}
-	ctx, cancel := context.WithTimeout(x.r.Context(), timeout)
-	defer cancel()
-	for range 3 { // a key may be removed from the HSM while it is used; then the request is decided again
-		out, err = x.decide(ctx, "/"+path[:at+len(xks.PathSuffix)-1])
-		if _, again := errors.AsType[*region.RetryError](err); !again {
-			break
-		}
-	}
-	return out, failure(ctx, err)
+	x.path = "/" + path[:at+len(xks.PathSuffix)-1]
+	return r.ReadBody(x.r.Body, maxBody)
 }
 
 // split reads what follows the path of a store: health, or keys/<id>/<operation>.
 func (x *exchange) split(rest string) bool {
 	if rest == "health" {
-		x.operation = xks.GetHealthStatus
+		x.operation, x.perform = xks.GetHealthStatus, (*exchange).healthStatus
 		return true
 	}
 	rest, ok := strings.CutPrefix(rest, "keys/")
 	id, last, both := strings.Cut(rest, "/")
-	x.key, x.operation = id, operations[last]
+	x.key, x.operation, x.perform = id, operations[last].name, operations[last].perform
 	return ok && both && x.operation != "" && id != ""
 }
 
-// decide answers the request on one state. The order of the checks is visible to callers: path, signature, body, key, policy, sizes, state
-// of the key.
-func (x *exchange) decide(ctx context.Context, path string) (any, error) {
-	s := x.srv
-	st, err := s.cfg.Service.View(ctx)
-	if err != nil {
-		return nil, refuse(xks.DependencyTimeoutException, "The region cannot be read now.")
-	}
-	if x.store = st.ServedStoreAt(path); x.store == nil {
-		return nil, refuse(xks.InvalidURIPathException, "There is no key store at this path.")
-	}
-	if err := x.authenticate(ctx, st); err != nil {
-		return nil, err
-	}
-	if x.store.Blocked {
-		return nil, refuse(xks.InvalidStateException, "The key store is blocked by its operator.")
-	}
-	in, err := x.parse()
-	defer in.wipe()
-	if err != nil {
-		return nil, err
-	}
-	if x.operation == xks.GetHealthStatus {
-		return x.healthStatus(ctx)
-	}
-	return x.use(ctx, st, in)
+// Decode implements pipeline.Protocol. The body is parsed only for a caller who is known.
+func (x *exchange) Decode(_ context.Context, r *pipeline.Request) (pipeline.Operation, error) {
+	r.Name, x.body = x.operation, r.Body
+	return x, nil
 }
 
-// use answers a request for a key.
-func (x *exchange) use(ctx context.Context, st *fsm.State, in *request) (any, error) {
-	service := x.srv.cfg.Service
-	row := st.ServedKey(x.store.Name, x.key)
-	k, enabled := service.ServedKey(st, row)
-	if x.kms = k; k == nil {
-		return nil, refuse(xks.KeyNotFoundException, "The key store has no such key.")
+// Resolve implements pipeline.Operation.
+func (x *exchange) Resolve(_ context.Context, r *pipeline.Request) (err error) {
+	if x.store.Blocked {
+		return refuse(xks.InvalidStateException, "The key store is blocked by its operator.")
 	}
-	policy, err := service.ServedPolicy(x.store)
-	if err != nil {
-		return nil, err
+	x.Wipe(nil) // of an earlier attempt
+	if x.in, err = x.parse(); err != nil || x.operation == xks.GetHealthStatus {
+		return err
 	}
-	if policy != nil {
-		var allowed bool
-		if allowed, x.decidedBy = policy.Decide(x.accessKeyID, x.operation, x.key, x.metadata); !allowed {
-			return nil, refuse(xks.AccessDeniedException, "The policy of the key store does not allow the request.")
-		}
+	x.row = r.Call.State.ServedKey(x.store.Name, x.key)
+	if x.kms, x.enabled = x.srv.cfg.Service.ServedKey(r.Call.State, x.row); x.kms == nil {
+		return refuse(xks.KeyNotFoundException, "The key store has no such key.")
 	}
-	if len(in.AAD) > maxAAD || len(in.Plaintext) > maxPlaintext || len(in.Ciphertext.Ciphertext) > maxPlaintext {
+	return nil
+}
+
+// Authorize implements pipeline.Guarded: the store's policy decides, not those of an account.
+func (x *exchange) Authorize(r *pipeline.Request) error {
+	if x.operation == xks.GetHealthStatus {
+		return nil
+	}
+	rules, err := x.srv.cfg.Service.ServedPolicy(x.store)
+	if err != nil || rules == nil {
+		return err
+	}
+	var allowed bool
+	if allowed, x.decidedBy = rules.Decide(r.Call.Caller.AccessKeyID, x.operation, x.key, x.metadata); !allowed {
+		return refuse(xks.AccessDeniedException, "The policy of the key store does not allow the request.")
+	}
+	return nil
+}
+
+// Perform implements pipeline.Operation.
+func (x *exchange) Perform(ctx context.Context, r *pipeline.Request) (any, error) {
+	in := x.in
+	if x.kms != nil && (len(in.AAD) > maxAAD || max(len(in.Plaintext), len(in.Ciphertext.Ciphertext)) > maxPlaintext) {
 		return nil, refuse(xks.UnsupportedOperationException, "A parameter is larger than this proxy takes.")
 	}
-	if x.operation == xks.GetKeyMetadata {
-		m := &xks.KeyMetadata{KeySpec: xks.AES256, KeyUsage: region.ServedUse(row), KeyStatus: xks.Disabled}
-		if enabled {
-			m.KeyStatus = xks.Enabled
-		}
-		return m, nil
-	}
-	if !enabled {
-		return nil, refuse(xks.InvalidStateException, "The key is not enabled.")
-	}
-	if x.operation == xks.Decrypt {
-		if row.NoDecrypt {
-			return nil, refuse(xks.InvalidKeyUsageException, "The key may not be used to decrypt.")
-		}
-		plaintext, err := service.ServedDecrypt(ctx, st, k, in.AAD, &in.Ciphertext)
-		return &xks.DecryptResponse{Plaintext: plaintext}, err
-	}
-	checked := in.IntegrityBy != ""
-	if row.NoEncrypt || checked && row.NoDecrypt { // the integrity value promises that the ciphertext opens
-		return nil, refuse(xks.InvalidKeyUsageException, "The key may not be used for this.")
-	}
-	return service.ServedEncrypt(ctx, st, k, in.AAD, in.Plaintext, checked)
+	out, err := x.perform(x, ctx, r.Call.State)
+	return out, late(ctx, err)
 }
 
-// authenticate checks that the request is signed with a credential of the store.
-func (x *exchange) authenticate(ctx context.Context, st *fsm.State) error {
+func (x *exchange) keyMetadata(context.Context, *fsm.State) (any, error) {
+	m := &xks.KeyMetadata{KeySpec: xks.AES256, KeyUsage: region.ServedUse(x.row), KeyStatus: xks.Disabled}
+	if x.enabled {
+		m.KeyStatus = xks.Enabled
+	}
+	return m, nil
+}
+
+var errDisabled = refuse(xks.InvalidStateException, "The key is not enabled.")
+
+func (x *exchange) encrypt(ctx context.Context, st *fsm.State) (any, error) {
+	checked := x.in.IntegrityBy != ""
+	switch {
+	case !x.enabled:
+		return nil, errDisabled
+	case x.row.NoEncrypt || checked && x.row.NoDecrypt: // the integrity value promises that the ciphertext opens
+		return nil, refuse(xks.InvalidKeyUsageException, "The key may not be used for this.")
+	}
+	return x.srv.cfg.Service.ServedEncrypt(ctx, st, x.kms, x.in.AAD, x.in.Plaintext, checked)
+}
+
+func (x *exchange) decrypt(ctx context.Context, st *fsm.State) (any, error) {
+	switch {
+	case !x.enabled:
+		return nil, errDisabled
+	case x.row.NoDecrypt:
+		return nil, refuse(xks.InvalidKeyUsageException, "The key may not be used to decrypt.")
+	}
+	plaintext, err := x.srv.cfg.Service.ServedDecrypt(ctx, st, x.kms, x.in.AAD, &x.in.Ciphertext)
+	return &xks.DecryptResponse{Plaintext: plaintext}, err
+}
+
+// Wipe implements pipeline.Operation.
+func (x *exchange) Wipe(out any) {
+	if x.in != nil {
+		clear(x.in.Plaintext)
+	}
+	if d, ok := out.(*xks.DecryptResponse); ok {
+		clear(d.Plaintext)
+	}
+}
+
+// Authenticate implements pipeline.Protocol. Each store has a share of the slots.
+func (x *exchange) Authenticate(ctx context.Context, r *pipeline.Request) (*region.Caller, error) {
+	if x.store = r.Call.State.ServedStoreAt(x.path); x.store == nil {
+		return nil, refuse(xks.InvalidURIPathException, "There is no key store at this path.")
+	}
+	id, err := x.signer(ctx, r.Call.State)
+	if err != nil {
+		return nil, late(ctx, err)
+	}
+	r.Tenant = x.store.Name
+	return &region.Caller{Kind: region.PrincipalService, AccessKeyID: id}, nil
+}
+
+// signer is the credential of the store with which the request is signed.
+func (x *exchange) signer(ctx context.Context, st *fsm.State) (accessKeyID string, err error) {
 	s := x.srv
 	failed := refuse(xks.AuthenticationFailedException, "The signature is not valid.")
 	sig, err := sigv4.Parse(x.r)
 	if err != nil || sig.Presigned {
-		return failed
+		return "", failed
 	}
 	scope := sig.Scope()
-	sum := sumOf(x.body)
+	sum := sha256.Sum256(x.body)
 	if err := sig.Check(s.cfg.Service.Now(), scope.Region, xks.Service); err != nil { // callers use the name of their own region
-		return failed
+		return "", failed
 	}
 	var unknown error
 	key, err := s.keys.Get(scope, x.store, func() ([]byte, error) {
@@ -265,13 +273,12 @@ func (x *exchange) authenticate(ctx context.Context, st *fsm.State) error {
 	switch {
 	case unknown != nil || errors.Is(err, region.ErrNoServed):
 		_ = sig.VerifyUnknown(sum)
-		return failed
+		return "", failed
 	case err != nil:
-		return err
+		return "", err
 	}
 	if err := sig.Verify(key, sum); err != nil {
-		return failed
+		return "", failed
 	}
-	x.accessKeyID = sig.AccessKeyID
-	return nil
+	return sig.AccessKeyID, nil
 }

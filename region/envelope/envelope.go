@@ -17,6 +17,7 @@ import (
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -81,7 +82,7 @@ func Seal(ctx context.Context, kdf KDF, h Header, ec shape.EncryptionContext, pl
 	dst = slices.Grow(dst, Overhead+len(plaintext))
 	dst = append(dst, h.raw[:]...)
 	dst = dst[:start+headerSize]
-	drawNonce(dst[start+identitySize:])
+	_, _ = rand.Read(dst[start+identitySize:][:NonceSize]) // never fails: the program ends instead
 
 	w := works.Get().(*work)
 	defer works.Put(w)

@@ -18,7 +18,7 @@ var edits = []edit{
 		find: `return &faultyStorage{`,
 		with: `if planted.Bug(planted.AckBeforeSync) { s = newLateStorage(s) }; $0`},
 
-	{bug: planted.ImmortalAccessKey, pkg: "api",
+	{bug: planted.ImmortalAccessKey, pkg: "internal/authn",
 		find: `row := st.AccessKey(sig.AccessKeyID)`,
 		with: `$0; if planted.Bug(planted.ImmortalAccessKey) { row = planted.First(a, sig.AccessKeyID, row) }`},
 	{bug: planted.IgnoreRetryIDs, pkg: "api",
@@ -26,8 +26,8 @@ var edits = []edit{
 		with: `$0; ok = ok && !planted.Bug(planted.IgnoreRetryIDs)`},
 	{bug: planted.StaleKeyState, pkg: "api",
 		find: `if err := op.States.Check(facts, t.ARN);`,
-		with: `if planted.Bug(planted.StaleKeyState) { facts = planted.First(x.srv, t.ARN, facts) }; $0`},
-	{bug: planted.StalePolicy, pkg: "api",
+		with: `if planted.Bug(planted.StaleKeyState) { facts = planted.First(k.srv, t.ARN, facts) }; $0`},
+	{bug: planted.StalePolicy, pkg: "internal/pipeline",
 		find: `keyPolicy(key *fsm.Key) (*policy.Policy, error) {`,
 		with: `$0 if planted.Bug(planted.StalePolicy) { key = planted.First(a, key.ID, key) };`},
 

@@ -1,4 +1,4 @@
-package api
+package authn
 
 import (
 	"context"
@@ -36,10 +36,10 @@ func newSessionCache() sessionCache {
 }
 
 // session verifies a request that is signed with temporary credentials.
-func (a *authenticator) session(ctx context.Context, st *fsm.State, sig *sigv4.Request, bodyHash [sha256.Size]byte, now time.Time) (*region.Caller, error) {
+func (a *Authenticator) session(ctx context.Context, st *fsm.State, sig *sigv4.Request, bodyHash [sha256.Size]byte, now time.Time) (*region.Caller, error) {
 	o, err := a.open(ctx, st, sig.AccessKeyID, sig.SessionToken)
 	if errors.Is(err, region.ErrSessionToken) {
-		return nil, signatureFault(sig.VerifyUnknown(bodyHash))
+		return nil, Fault(sig.VerifyUnknown(bodyHash))
 	}
 	if err != nil {
 		return nil, fault.From(err)
@@ -55,17 +55,17 @@ func (a *authenticator) session(ctx context.Context, st *fsm.State, sig *sigv4.R
 	}
 	switch err := sig.Verify(key, bodyHash); {
 	case err != nil:
-		return nil, signatureFault(err)
+		return nil, Fault(err)
 	case !now.Before(o.session.Expires):
-		return nil, signatureFault(sigv4.ExpiredToken())
+		return nil, Fault(sigv4.ExpiredToken())
 	case o.session.Ended(st):
-		return nil, signatureFault(sigv4.UnrecognizedClient())
+		return nil, Fault(sigv4.UnrecognizedClient())
 	}
 	return a.sessionCaller(st, o, sig.AccessKeyID)
 }
 
 // open returns the session of a token.
-func (a *authenticator) open(ctx context.Context, st *fsm.State, accessKeyID, token string) (*opened, error) {
+func (a *Authenticator) open(ctx context.Context, st *fsm.State, accessKeyID, token string) (*opened, error) {
 	id := sha256.Sum256([]byte(accessKeyID + "\x00" + token))
 	if v, ok := a.sessions.opened.Load(id); ok {
 		return v.(*opened), nil
@@ -84,7 +84,7 @@ func (a *authenticator) open(ctx context.Context, st *fsm.State, accessKeyID, to
 }
 
 // sessionCaller is the principal of a session as it stands in the state.
-func (a *authenticator) sessionCaller(st *fsm.State, o *opened, accessKeyID string) (*region.Caller, error) {
+func (a *Authenticator) sessionCaller(st *fsm.State, o *opened, accessKeyID string) (*region.Caller, error) {
 	if c := o.caller.Load(); c != nil && c.Reads[0] == o.session.Origin(st) && (c.Standing == nil || c.Standing.Current(st)) {
 		return c, nil
 	}

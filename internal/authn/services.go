@@ -1,11 +1,10 @@
-package api
+package authn
 
 import (
 	"context"
 	"errors"
 	"time"
 
-	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/region"
@@ -26,49 +25,47 @@ const (
 )
 
 // servicePrincipal makes the caller of an access key that is a service's.
-func (a *authenticator) servicePrincipal(row *fsm.AccessKey, name string, reads []fsm.Read) *region.Caller {
+func (a *Authenticator) servicePrincipal(row *fsm.AccessKey, name string, reads []fsm.Read) *region.Caller {
 	return &region.Caller{
 		Kind: region.PrincipalService, Account: row.Account, ARN: region.ServicePrincipal(name), PrincipalID: region.ServicePrincipal(name),
 		UserName: name, ServiceNames: []string{region.ServicePrincipal(name), a.service.ServiceName(name)}, Reads: reads,
 	}
 }
 
-// serviceCall finds out for whom a service calls: for itself, or on behalf of a client, who then is the caller.
-func (x *exchange) serviceCall(ctx context.Context, st *fsm.State, now time.Time) error {
-	service := x.call.Caller
+// ServiceCall finds out for whom a service calls: for itself, or on behalf of a client, who then is the
+// caller. After an error the caller is the service.
+func (a *Authenticator) ServiceCall(ctx context.Context, c *region.Call, service *region.Caller, sig *sigv4.Request) (*region.Caller, error) {
 	var said [4]string
 	for i, name := range [...]string{headerOnBehalf, headerOnBehalfToken, headerSourceARN, headerSourceAccount} {
 		var ok bool
-		if said[i], ok = x.sig.SignedHeader(name); !ok {
-			return fault.New(fault.IncompleteSignatureException, "The header %s must be signed, once.", name)
+		if said[i], ok = sig.SignedHeader(name); !ok {
+			return service, fault.New(fault.IncompleteSignatureException, "The header %s must be signed, once.", name)
 		}
 	}
 	id, token, source, account := said[0], said[1], said[2], said[3]
-	facts := &region.ServiceFacts{Name: service.UserName, Reads: service.Reads}
-	x.call.Service = facts
+	c.Service = &region.ServiceFacts{Name: service.UserName, Reads: service.Reads}
 	if id == "" {
 		if token != "" {
-			return fault.New(fault.ValidationException, "%s needs %s.", headerOnBehalfToken, headerOnBehalf)
+			return service, fault.New(fault.ValidationException, "%s needs %s.", headerOnBehalfToken, headerOnBehalf)
 		}
 		if _, ok := arn.Parse(source); source != "" && !ok || account != "" && !arn.ValidAccount(account) {
-			return fault.New(fault.ValidationException, "%s is an ARN and %s an account.", headerSourceARN, headerSourceAccount)
+			return service, fault.New(fault.ValidationException, "%s is an ARN and %s an account.", headerSourceARN, headerSourceAccount)
 		}
-		facts.SourceARN, facts.SourceAccount = source, account
-		return nil
+		c.Service.SourceARN, c.Service.SourceAccount = source, account
+		return service, nil
 	}
-	caller, err := x.srv.authn.onBehalf(ctx, st, id, token, now)
+	caller, err := a.onBehalf(ctx, c.State, id, token, c.Now)
 	if err != nil {
-		return err
+		return service, err
 	}
-	facts.Via = x.srv.service.ServiceName(facts.Name)
-	x.call.Caller = caller
-	return nil
+	c.Service.Via = a.service.ServiceName(service.UserName)
+	return caller, nil
 }
 
 // onBehalf returns the principal of credentials that a service was shown. They must be good, but the service need not know their
 // secret.
-func (a *authenticator) onBehalf(ctx context.Context, st *fsm.State, id, token string, now time.Time) (*region.Caller, error) {
-	unknown := signatureFault(sigv4.UnrecognizedClient())
+func (a *Authenticator) onBehalf(ctx context.Context, st *fsm.State, id, token string, now time.Time) (*region.Caller, error) {
+	unknown := Fault(sigv4.UnrecognizedClient())
 	if token == "" {
 		row := st.AccessKey(id)
 		if row == nil || !row.Active || region.ServiceOf(row) != "" {
@@ -83,24 +80,9 @@ func (a *authenticator) onBehalf(ctx context.Context, st *fsm.State, id, token s
 	case err != nil:
 		return nil, fault.From(err)
 	case !now.Before(o.session.Expires):
-		return nil, signatureFault(sigv4.ExpiredToken())
+		return nil, Fault(sigv4.ExpiredToken())
 	case o.session.Ended(st):
 		return nil, unknown
 	}
 	return a.sessionCaller(st, o, id)
-}
-
-// showService adds the service to the record of a call that it signed.
-func (x *exchange) showService(r *audit.Record) {
-	s := x.call.Service
-	if s == nil {
-		return
-	}
-	name := x.srv.service.ServiceName(s.Name)
-	r.SourceIPAddress, r.UserAgent = name, name
-	if s.Via == "" {
-		r.UserIdentity = audit.ServiceIdentity(name)
-		return
-	}
-	r.UserIdentity.InvokedBy = name
 }

@@ -1,6 +1,7 @@
-package api
+package pipeline
 
 import (
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -62,5 +63,50 @@ func (c *boundCache) get(of owned, version uint64, document string, principals [
 		c.size.Store(int64(len(document)))
 	}
 	c.m.Store(of, &boundPolicy{version, document, doc})
+	return doc, nil
+}
+
+// policyCache compiles each document once. It is bounded by the bytes of the documents, of which a compiled policy takes a
+// multiple: when it is full it starts over, which costs a compilation per policy in use.
+type policyCache struct {
+	// recent holds the last document of each length, so that finding it needs no hash of some hundred bytes. Comparing it costs nothing as
+	// long as keys share the text.
+	recent [recentPolicies]atomic.Pointer[parsed]
+	m      sync.Map // document -> *parsed
+	size   atomic.Int64
+}
+
+// parsed is a document with its compiled policy.
+type parsed struct {
+	document string
+	policy   *policy.Policy
+}
+
+const recentPolicies = 64
+
+// maxPolicyBytes is a few thousand policies of usual size.
+const maxPolicyBytes = 8 << 20
+
+func (p *policyCache) get(document string) (*policy.Policy, error) {
+	slot := &p.recent[len(document)%recentPolicies]
+	if c := slot.Load(); c != nil && c.document == document {
+		return c.policy, nil
+	}
+	if v, ok := p.m.Load(document); ok {
+		c := v.(*parsed)
+		slot.Store(c)
+		return c.policy, nil
+	}
+	doc, err := policy.ParseStored(strings.Clone(document), policy.KeyPolicy)
+	if err != nil {
+		return nil, err
+	}
+	if p.size.Add(int64(len(document))) > maxPolicyBytes {
+		p.m.Clear()
+		p.size.Store(int64(len(document)))
+	}
+	c := &parsed{document, doc}
+	p.m.Store(document, c)
+	slot.Store(c)
 	return doc, nil
 }

@@ -1,4 +1,4 @@
-package api
+package authn
 
 import (
 	"context"
@@ -12,9 +12,9 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
-	"github.com/trentkms/trent/region/iam"
 	"github.com/trentkms/trent/region/iamfault"
 	"github.com/trentkms/trent/region/oidc"
+	"github.com/trentkms/trent/region/shape"
 )
 
 // bearers finds out who brings a provider's token. Providers are looked up in the state of each request; only keys are cached.
@@ -33,12 +33,12 @@ type bearers struct {
 // maxOffline bounds how many parsed key sets are kept. Beyond that, they are parsed again.
 const maxOffline = 128
 
-// bearer verifies the token of a request that has no signature and returns the caller that it makes.
-func (b *bearers) bearer(ctx context.Context, st *fsm.State, in iam.Bearer, now time.Time) (*region.Caller, error) {
+// Bearer is the caller that a token of one of an account's providers makes.
+func (b *bearers) Bearer(ctx context.Context, c *region.Call, account string, secret shape.Secret) (*region.Caller, error) {
+	st := c.State
 	if err := b.service.FreshIdentities(st); err != nil {
 		return nil, err
 	}
-	account, secret := in.Bearer()
 	token, err := oidc.Parse(string(secret.Bytes()))
 	if err != nil {
 		return nil, b.refuse(nil, err)
@@ -52,7 +52,7 @@ func (b *bearers) bearer(ctx context.Context, st *fsm.State, in iam.Bearer, now 
 	if err := b.verify(ctx, p, token); err != nil {
 		return nil, b.refuse(p, err)
 	}
-	claims, err := token.Check("https://"+p.URL, p.ClientIDs, now)
+	claims, err := token.Check("https://"+p.URL, p.ClientIDs, c.Now)
 	if err != nil {
 		return nil, b.refuse(p, err)
 	}

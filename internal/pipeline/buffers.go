@@ -1,0 +1,102 @@
+package pipeline
+
+import (
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/trentkms/trent/region/fault"
+)
+
+// bufferPool keeps byte slices between requests. Buffers that grew beyond maxKept are dropped, so that one large request does
+// not stay in memory.
+type bufferPool struct{ pool sync.Pool }
+
+const (
+	firstBuffer = 2 << 10
+	maxKept     = 64 << 10
+)
+
+var (
+	bodyBuffers     bufferPool
+	recordBuffers   bufferPool
+	responseBuffers bufferPool
+)
+
+// get returns an empty buffer.
+func (p *bufferPool) get() *[]byte {
+	if b, ok := p.pool.Get().(*[]byte); ok {
+		return b
+	}
+	b := make([]byte, 0, firstBuffer)
+	return &b
+}
+
+// put takes a buffer back; it must hold nothing secret.
+func (p *bufferPool) put(b *[]byte) {
+	if cap(*b) == 0 || cap(*b) > maxKept {
+		return
+	}
+	*b = (*b)[:0]
+	p.pool.Put(b)
+}
+
+// wipe overwrites a buffer and takes it back.
+func (p *bufferPool) wipe(b *[]byte) {
+	clear(*b)
+	p.put(b)
+}
+
+// maxBodyMemory bounds the bytes that bodies above the size of a pooled buffer take together.
+const maxBodyMemory = 256 << 20
+
+// TooLarge refuses a body of more than limit bytes.
+func TooLarge(limit int) error {
+	return fault.New(fault.RequestEntityTooLargeException, "The request body exceeds %d bytes.", limit)
+}
+
+// ReadBody reads r.Body to the end of from, and refuses more than limit bytes.
+func (r *Request) ReadBody(from io.Reader, limit int) error {
+	r.buf = bodyBuffers.get()
+	for b := r.buf; ; {
+		if len(*b) == cap(*b) {
+			if err := r.grow(min(2*cap(*b)+firstBuffer, limit+1)); err != nil {
+				return err
+			}
+		}
+		n, err := from.Read((*b)[len(*b):cap(*b)])
+		switch *b = (*b)[:len(*b)+n]; {
+		case len(*b) > limit:
+			return TooLarge(limit)
+		case err == io.EOF:
+			r.Body = *b
+			return nil
+		case err != nil:
+			return fault.Wrap(fault.RequestAbortedException, err, "The request body could not be read.")
+		}
+	}
+}
+
+// grow moves the body to a buffer of size bytes.
+func (r *Request) grow(size int) error {
+	if size > maxKept {
+		if r.reserved += int64(size); r.p.bodyMemory.Add(int64(size)) > maxBodyMemory {
+			return fault.Unavailable(fmt.Errorf("%w with large bodies", ErrBusy))
+		}
+	}
+	grown := append(make([]byte, 0, size), *r.buf...)
+	clear(*r.buf)
+	*r.buf = grown
+	return nil
+}
+
+// dropBody wipes the body and gives its memory back.
+func (r *Request) dropBody() {
+	if r.reserved > 0 {
+		r.p.bodyMemory.Add(-r.reserved)
+	}
+	if r.buf != nil {
+		bodyBuffers.wipe(r.buf)
+	}
+	r.buf, r.Body, r.reserved = nil, nil, 0
+}

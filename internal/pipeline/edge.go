@@ -1,0 +1,69 @@
+package pipeline
+
+import (
+	"bytes"
+
+	"github.com/trentkms/trent/api/facts"
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/policy"
+	"github.com/trentkms/trent/region/shape"
+)
+
+// edge is what the operations of package region see of their request.
+type edge Request
+
+// Allows implements region.Edge.
+func (e *edge) Allows(_ *region.Call, k *fsm.Key, permission string) bool {
+	t := region.Target{Permission: permission, Key: k, Account: k.Account, ARN: e.p.cfg.Service.KeyARN(k)}
+	req, err := (*Request)(e).Question(&t)
+	if err != nil {
+		return false
+	}
+	d := policy.Decide(req)
+	return d.Allowed()
+}
+
+// CheckLockout implements region.Edge.
+func (e *edge) CheckLockout(c *region.Call, key *fsm.Key, doc *policy.Policy) error {
+	// The key as the conditions see it, but with the new policy, which no cache may store under the old one's version.
+	asked := *key
+	asked.PolicyPrincipals = nil
+	t := c.Targets[0]
+	t.Key, t.Account, t.ARN = &asked, key.Account, e.p.cfg.Service.KeyARN(key)
+	req, err := (*Request)(e).Question(&t)
+	if err != nil {
+		return err
+	}
+	return policy.CheckLockout(req, facts.Bind(doc, key.PolicyPrincipals))
+}
+
+// Suits implements region.Edge.
+func (e *edge) Suits(permission string, spec shape.KeySpec, usage shape.KeyUsageType) bool {
+	return e.p.cfg.Suits(permission, spec, usage)
+}
+
+// Claim implements region.Edge.
+func (e *edge) Claim(c *region.Call) region.Claim {
+	m := region.Claim{
+		Account: c.Caller.Account, Principal: region.RootPrincipal, AccessKeyID: c.Caller.AccessKeyID, Session: c.Caller.Session,
+		SourceIP: e.Client.IP(), UserAgent: e.Client.UserAgent,
+	}
+	if c.Caller.Standing != nil {
+		m.Principal = c.Caller.Standing.Identity.ID
+	}
+	if p, ok := e.protocol.(Prover); ok {
+		m.Signed = p.Proof((*Request)(e))
+	}
+	return m
+}
+
+// Record implements region.Edge: the record of a change that will have succeeded, and those of the region's
+// own events that come with it, one a line.
+func (e *edge) Record(c *region.Call, out any) []byte {
+	lines := (*Request)(e).records(make([]byte, 0, firstBuffer), out)
+	for _, ev := range c.Also {
+		lines = append(lines, InternalRecord(e.p.cfg.Service.Region(), ev))
+	}
+	return bytes.Join(lines, []byte{'\n'})
+}

@@ -1,0 +1,164 @@
+package pipeline
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/api/facts"
+	"github.com/trentkms/trent/api/throttle"
+	"github.com/trentkms/trent/cluster"
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/policy"
+	"github.com/trentkms/trent/region/work"
+)
+
+// Request is one request on its way through the pipeline. It belongs to one goroutine, and is reused
+// when Serve returns.
+type Request struct {
+	Client Client
+	Start  time.Time
+	ID     string // requestID in the audit record
+	Body   []byte
+	// Name is the operation's name in the audit record. Label is that in the metrics, and never the
+	// client's own text.
+	Name, Label string
+	// Tenant names the share of the slots that the request takes, if it is not the caller's account.
+	Tenant  string
+	Call    region.Call // of the current attempt
+	Output  any
+	Outcome Outcome
+	// Streamed counts the bytes that Perform has sent by itself.
+	Streamed int
+
+	p          *Pipeline
+	protocol   Protocol
+	op         Operation
+	event      string
+	buf        *[]byte // holds Body
+	reserved   int64   // bytes of Pipeline.bodyMemory
+	work       work.Budget
+	lock       cluster.Gate  // held for the last attempt
+	waits      bool          // counts in Pipeline.waiting
+	slot       *atomic.Int64 // nil before the request is admitted
+	counted    Stage
+	audited    bool
+	unrecorded bool
+
+	// room is what nearly every request needs once: one allocation instead of a dozen.
+	room struct {
+		targets   [1]region.Target
+		decisions [1]region.Decision
+		resources [1]region.Resource
+		reads     [1]fsm.Read
+		context   facts.Conditions
+		question  policy.Request
+		record    audit.Record
+		tls       audit.TLSDetails
+		lines     [1][]byte
+	}
+}
+
+var requests = sync.Pool{New: func() any { return new(Request) }}
+
+func (p *Pipeline) newRequest(ctx context.Context, client Client, protocol Protocol) *Request {
+	r := requests.Get().(*Request)
+	r.p, r.protocol, r.Client, r.Start, r.work = p, protocol, client, time.Now(), work.New(ctx)
+	r.ID, r.event = newIDs()
+	r.ID, r.Label, r.Outcome = cmp.Or(client.RequestID, r.ID), "unknown", success
+	return r
+}
+
+// release ends the request. Goroutines that outlive it only have a context and rows of the state.
+func (r *Request) release() {
+	r.leave()
+	r.dropBody()
+	if r.op != nil {
+		r.op.Wipe(r.Output)
+	}
+	*r = Request{}
+	requests.Put(r)
+}
+
+// logFailure tells the operator of a request that failed. Refusals for overload, and whatever happens
+// before the caller is known, come one a second.
+func (r *Request) logFailure() {
+	o, log, level := &r.Outcome, r.p.cfg.Logger, slog.LevelDebug
+	if o.Status >= http.StatusInternalServerError {
+		level = slog.LevelError
+	}
+	if o.Err == nil || !log.Enabled(context.Background(), level) {
+		return
+	}
+	attrs := []any{"operation", r.Label, "requestID", r.ID, "code", o.Code, "fault", o.Err}
+	if level == slog.LevelError && (r.unrecorded || r.Call.Caller == nil) {
+		ok, more := r.p.logged.Tell(time.Now(), throttle.Key{})
+		if !ok {
+			return
+		}
+		attrs = append(attrs, "notShown", more)
+	}
+	log.Log(context.Background(), level, "request failed", attrs...)
+}
+
+// Client says where a request came from. It becomes condition keys and parts of the audit record.
+type Client struct {
+	Addr                     string // with or without a port
+	Host, UserAgent, Referer string
+	TLS                      *tls.ConnectionState // nil without TLS
+	// Secure says that TLS ended at a load balancer that is trusted.
+	Secure bool
+	// VpceID and VpcID name the private endpoint, "" for a public listener.
+	VpceID, VpcID string
+	// Policy is the endpoint policy, nil for none.
+	Policy *policy.Policy
+	// RequestID is set if another region has received the request and given it one.
+	RequestID string
+	// Follower is that region, if this one decides the request as the identity home.
+	Follower string
+}
+
+// IP is the client's address without its port.
+func (c *Client) IP() string {
+	if host, _, ok := strings.Cut(c.Addr, ":"); ok && strings.LastIndexByte(c.Addr, ':') == len(host) {
+		return host // IPv4, as nearly always
+	}
+	if ap, err := netip.ParseAddrPort(c.Addr); err == nil {
+		return ap.Addr().Unmap().String()
+	}
+	return c.Addr
+}
+
+// Lookup implements policy.Context for the condition keys about the connection.
+func (c *Client) Lookup(k *policy.Key) policy.Values {
+	switch k.ID {
+	case policy.KeySourceIP:
+		if c.VpceID == "" {
+			return policy.NonEmpty(c.IP())
+		}
+	case policy.KeyVpcSourceIP:
+		if c.VpceID != "" {
+			return policy.NonEmpty(c.IP())
+		}
+	case policy.KeySourceVpce:
+		return policy.NonEmpty(c.VpceID)
+	case policy.KeySourceVpc:
+		return policy.NonEmpty(c.VpcID)
+	case policy.KeySecureTransport:
+		return policy.Flag(c.TLS != nil || c.Secure)
+	case policy.KeyUserAgent:
+		return policy.NonEmpty(c.UserAgent)
+	case policy.KeyReferer:
+		return policy.NonEmpty(c.Referer)
+	}
+	return policy.Absent()
+}
