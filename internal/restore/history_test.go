@@ -143,6 +143,12 @@ func operatorEventsInSource(t *testing.T) map[string]string {
 		for _, d := range file.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok {
 				funcs = append(funcs, f)
+				continue
+			}
+			for n := range ast.Preorder(d) { // functions in tables, such as that of the operator API
+				if f, ok := n.(*ast.FuncLit); ok {
+					funcs = append(funcs, &ast.FuncDecl{Name: ast.NewIdent("_"), Type: f.Type, Body: f.Body})
+				}
 			}
 		}
 		return err
