@@ -48,6 +48,8 @@ type Session struct {
 	// sealedBy and sealedUnder are the region and the session key that the token is sealed under, empty under a domain key.
 	sealedBy    string
 	sealedUnder []byte
+	// domain is the version of the domain key that the token is sealed under, 0 under a session key.
+	domain uint32
 }
 
 // A session token is, in base64, magic "TRT" and its version (4 bytes), the name of the region that made it behind its length (1 byte),
@@ -213,11 +215,15 @@ func (s *Service) OpenSession(ctx context.Context, st *fsm.State, accessKeyID, t
 		clear(c.Secret)
 		return nil, shape.Secret{}, ErrSessionToken
 	}
+	var domain uint32
+	if t.domain != nil {
+		domain = t.domain.Version
+	}
 	return &Session{
 		Kind: PrincipalKind(c.Kind), Account: c.Account, Principal: c.Principal, Name: c.Name, Parent: c.Parent,
 		Issued: time.UnixMilli(c.Issued), Expires: time.UnixMilli(c.Expires), Policies: c.Policies, PolicyARNs: c.PolicyARNs,
 		Tags: c.Tags, Transitive: c.Transitive, SourceIdentity: c.SourceIdentity, Federation: c.Federation,
-		era: c.Era, sealedBy: t.region, sealedUnder: t.key,
+		era: c.Era, sealedBy: t.region, sealedUnder: t.key, domain: domain,
 	}, shape.NewSecret(c.Secret), nil
 }
 
@@ -284,9 +290,12 @@ func (s *Service) parseToken(st *fsm.State, accessKeyID, token string) *sealedTo
 }
 
 // Ended reports whether something that a session depends on is gone, or never existed: its role or user, the access key or provider that it
-// began with, or the sharing of identities with the region that made it.
+// began with, the key that sealed it, or the sharing of identities with the region that made it.
 func (s *Session) Ended(st *fsm.State) bool {
 	if s.sealedUnder == nil && st.False(s.Issued.UnixMilli(), s.era) { // session keys are dropped when time is set back
+		return true
+	}
+	if s.domain != 0 && st.DomainKey(s.domain) == nil {
 		return true
 	}
 	if s.originGone(st) || s.sealedUnder != nil && st.SessionKey(s.sealedBy, s.sealedUnder) == nil {
