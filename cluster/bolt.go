@@ -98,10 +98,11 @@ func makeLog(cfg *Config, path string) (*logStore, Identity, error) {
 		return nil, id, fmt.Errorf("cluster: %w", err)
 	}
 	s, err := openBolt(tmp, cfg.lockTimeout())
-	if err != nil {
-		return nil, id, err
+	if err == nil {
+		err = errors.Join(seed(s, id, cfg), s.Close())
 	}
-	if err := errors.Join(seed(s, id, cfg), s.Close()); err != nil {
+	if err != nil {
+		_ = os.Remove(tmp) // the next attempt does so too
 		return nil, id, fmt.Errorf("cluster: write the first log: %w", err)
 	}
 	if err := durable.Rename(tmp, path); err != nil {

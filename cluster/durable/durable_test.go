@@ -1,6 +1,8 @@
 package durable_test
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
@@ -48,5 +50,23 @@ func TestRename(t *testing.T) {
 	}
 	if durable.Rename(from, to) == nil || durable.SyncDir(from) == nil {
 		t.Error("what is not there was renamed or synced")
+	}
+}
+
+func TestCreateReplacesNothing(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "key")
+	overtaken := func(*os.File) error { return durable.Create(path, durable.Bytes([]byte("first"))) }
+	for _, fill := range []func(*os.File) error{overtaken, durable.Bytes([]byte("second"))} {
+		if err := durable.Create(path, fill); !errors.Is(err, fs.ErrExist) {
+			t.Errorf("Create of a name that is taken = %v, want ErrExist", err)
+		}
+	}
+	if err := durable.Create(path+"2", func(*os.File) error { return fs.ErrClosed }); !errors.Is(err, fs.ErrClosed) {
+		t.Errorf("Create with a failing content = %v, want its error", err)
+	}
+	all, _ := os.ReadDir(dir)
+	if b, err := os.ReadFile(path); err != nil || string(b) != "first" || len(all) != 1 {
+		t.Errorf("the directory has %v and the file %q (%v), want only the first", all, b, err)
 	}
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,6 +20,7 @@ import (
 const (
 	// savedForm is the format of the time in a snapshot's name. With it, names sort in the order of the snapshots.
 	savedForm = "20060102T150405Z"
+	anyTime   = "????????T??????Z"
 	// saveAgain is the pause after a failure. afterTimeout bounds the command that copies a snapshot elsewhere.
 	saveAgain    = time.Minute
 	afterTimeout = 30 * time.Minute
@@ -88,34 +88,30 @@ func (n *Node) saveSnapshotHere(ctx context.Context) (path string, taken time.Ti
 	}
 	taken = time.Now().UTC()
 	path = n.snapshotName(taken.Format(savedForm))
-	part := path + ".part"
-	defer func() {
+	left, _ := filepath.Glob(durable.Unfinished(n.snapshotName(anyTime))) // by a process that was killed
+	for _, part := range left {
+		_ = os.Remove(part)
+	}
+	return path, taken, durable.Replace(path, func(to *os.File) error {
+		h, err := n.service.Backup(ctx, to, Version)
 		if err != nil {
-			_ = os.Remove(part)
+			return err
 		}
-	}()
-	to, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return "", taken, err
-	}
-	h, err := n.service.Backup(ctx, to, Version)
-	if err = errors.Join(err, to.Sync(), to.Close()); err != nil {
-		return "", taken, err
-	}
-	if _, _, err = ReadSnapshot(part, func(f *backup.File) ([]byte, error) {
-		in, err := SealedKeyOf(f)
-		if err != nil {
-			return nil, err
+		if _, _, err = ReadSnapshot(to.Name(), func(f *backup.File) ([]byte, error) {
+			in, err := SealedKeyOf(f)
+			if err != nil {
+				return nil, err
+			}
+			return region.OpenBackupKey(ctx, n.module, in.Domain, in.Binding, in.Sealed)
+		}); err != nil {
+			return fmt.Errorf("the snapshot was written but cannot be verified: %w", err)
 		}
-		return region.OpenBackupKey(ctx, n.module, in.Domain, in.Binding, in.Sealed)
-	}); err != nil {
-		return "", taken, fmt.Errorf("the snapshot was written but cannot be verified: %w", err)
-	}
-	_, members := n.cluster.State().Config()
-	if warning := SnapshotWarning(h, len(members.Servers)); warning != "" {
-		n.log.Warn(warning, "file", path)
-	}
-	return path, taken, durable.Rename(part, path)
+		_, members := n.cluster.State().Config()
+		if warning := SnapshotWarning(h, len(members.Servers)); warning != "" {
+			n.log.Warn(warning, "file", path)
+		}
+		return nil
+	})
 }
 
 // snapshotName returns the path of a snapshot taken at a time. Several nodes can save into one directory.
@@ -126,7 +122,7 @@ func (n *Node) snapshotName(taken string) string {
 
 // savedSnapshots returns the snapshots that this node saved by itself, oldest first.
 func (n *Node) savedSnapshots() ([]string, error) {
-	all, err := filepath.Glob(n.snapshotName("????????T??????Z"))
+	all, err := filepath.Glob(n.snapshotName(anyTime))
 	slices.Sort(all)
 	return all, err
 }

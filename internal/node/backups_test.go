@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -8,7 +10,11 @@ import (
 
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/hsm/hsmtest"
+	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/node/nodetest"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // TestSavesSnapshotsByItself: each snapshot is good, and surplus ones are removed.
@@ -44,5 +50,31 @@ func TestSavesSnapshotsByItself(t *testing.T) {
 	defer func() { _ = from.Close() }()
 	if f, err := backup.Open(from); err != nil || f.Check() != nil || f.Header.Region != s.File.Region {
 		t.Errorf("the snapshot: %+v, %v", f, err)
+	}
+}
+
+// A save that was killed leaves a part, and the next one removes it. One that fails leaves nothing.
+func TestUnfinishedSnapshotsAreRemoved(t *testing.T) {
+	t.Parallel()
+	f := nodetest.Config(t)
+	f.Backup = &config.Backup{Directory: t.TempDir(), Keep: 1}
+	log := slog.New(slog.DiscardHandler)
+	module := hsmtest.NewFaulty(testutil.Must(node.OpenHSM(f, true, log))(t))
+	n := testutil.Must(node.OpenWith(f, log, true, node.Outside{HSM: module}))(t)
+	defer n.Close(t.Context())
+	id, secret := node.NewCredentials()
+	if err := n.Initialize(t.Context(), f.Account, id, secret); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(n.SnapshotName("20200101T000000Z")+".tmp-1", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	module.Inject(hsmtest.Fault{Method: "DomainPRF"})
+	if err := n.SaveSnapshot(t.Context()); !errors.Is(err, hsm.ErrUnavailable) {
+		t.Errorf("SaveSnapshot without an HSM = %v, want ErrUnavailable", err)
+	}
+	module.Heal()
+	if left, err := os.ReadDir(f.Backup.Directory); err != nil || len(left) > 0 {
+		t.Errorf("the directory has %v (%v), want nothing", left, err)
 	}
 }

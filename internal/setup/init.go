@@ -3,11 +3,11 @@
 package setup
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 
 	"github.com/trentkms/trent/cluster"
@@ -30,12 +30,23 @@ type Region struct {
 
 // InitInto creates the region and writes the output of init to a file. Standard output, which may be logged, then contains no secret.
 func InitInto(ctx context.Context, cfg *config.File, file string) error {
-	var out bytes.Buffer
-	defer func() { clear(out.Bytes()) }()
-	if err := Init(ctx, cfg, func(r Region) error { return json.NewEncoder(&out).Encode(r) }); err != nil {
-		return err
+	// The file is begun first: the credentials of a region that exists cannot be shown again.
+	return durable.Replace(file, func(f *os.File) error {
+		return Init(ctx, cfg, func(r Region) error { return json.NewEncoder(f).Encode(r) }) //nolint:gosec // the file is for the secret
+	})
+}
+
+// Done reports whether the data directory holds a node, and not what an Init has left that failed
+// after it made the log and before it made the region.
+func Done(cfg *config.File) (bool, error) {
+	if exists, err := cluster.HasNode(filepath.Join(cfg.DataDir, "raft")); err != nil || !exists {
+		return false, err
 	}
-	return durable.WriteFile(file, out.Bytes())
+	if _, err := os.Stat(filepath.Join(cfg.DataDir, node.AuditKeyFile)); err == nil {
+		return true, nil // the node has served, and its state may be large
+	}
+	st, on, err := node.LoadStopped(cfg, true)
+	return err != nil || on.LastIndex == 0 || st.Region() != nil, nil // a node that has joined begins with no entry
 }
 
 // Init creates a region in the configuration's data directory. It calls deliver as soon as the

@@ -17,6 +17,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/trentkms/trent/cluster/durable"
 )
 
 // Files are the certificate authority that trent dev --tls has made, and the certificate of its listener.
@@ -110,8 +112,10 @@ func writePair(certFile, keyFile string, der []byte, key *ecdsa.PrivateKey) erro
 		return err
 	}
 	defer clear(pkcs8)
-	if err := os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8}), 0o600); err != nil {
+	if err := durable.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8})); err != nil {
 		return err
 	}
-	return os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644)
+	return durable.Replace(certFile, func(f *os.File) error {
+		return errors.Join(f.Chmod(0o644), pem.Encode(f, &pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	})
 }

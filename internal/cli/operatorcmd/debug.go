@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/cli"
@@ -47,7 +48,7 @@ func debugBundleCommand() *cobra.Command {
 				}
 				parts = append(parts, operator.DebugPart{Name: "config.hcl", Data: redactConfig(text)})
 			}
-			if err := writeBundle(args[0], parts); err != nil {
+			if err := durable.Create(args[0], func(f *os.File) error { return writeBundle(f, parts) }); err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), map[string]any{"file": args[0], "parts": len(parts)}, func(w io.Writer) error {
@@ -95,11 +96,7 @@ func redactConfig(text []byte) []byte {
 	return out.Bytes()
 }
 
-func writeBundle(path string, parts []operator.DebugPart) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
+func writeBundle(f *os.File, parts []operator.DebugPart) (err error) {
 	z := gzip.NewWriter(f)
 	t := tar.NewWriter(z)
 	for _, p := range parts {
@@ -110,5 +107,5 @@ func writeBundle(path string, parts []operator.DebugPart) error {
 			_, err = t.Write(p.Data)
 		}
 	}
-	return errors.Join(err, t.Close(), z.Close(), f.Close())
+	return errors.Join(err, t.Close(), z.Close())
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cluster/notify"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
@@ -231,6 +232,9 @@ func makeRecoveryKey(path string, passphrase []byte) (made recoveryMade, err err
 	if err := cli.ProtectProcess(); err != nil {
 		return made, err
 	}
+	if err := errors.Join(durable.Absent(path), durable.Absent(path+".pub")); err != nil {
+		return made, err
+	}
 	key, err := recovery.Generate()
 	if err != nil {
 		return made, err
@@ -251,15 +255,11 @@ func makeRecoveryKey(path string, passphrase []byte) (made recoveryMade, err err
 	if made.Name, err = membership.RecoveryKeyName(spki); err != nil {
 		return made, err
 	}
-	for name, data := range map[string][]byte{made.Private: private, made.Public: public} {
-		f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // an existing key must not be replaced
-		if err != nil {
-			return made, err
-		}
-		_, err = f.Write(data)
-		if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-			return made, err
-		}
+	if err := durable.Create(made.Private, durable.Bytes(private)); err != nil {
+		return made, err
+	}
+	if err := durable.Create(made.Public, durable.Bytes(public)); err != nil {
+		return made, errors.Join(err, os.Remove(made.Private))
 	}
 	return made, nil
 }

@@ -7,13 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm"
@@ -51,7 +49,7 @@ func initCommand() *cobra.Command {
 				return err
 			}
 			if ifNew {
-				if exists, err := cluster.HasNode(filepath.Join(cfg.DataDir, "raft")); err != nil || exists {
+				if done, err := setup.Done(cfg); err != nil || done {
 					return err
 				}
 			}

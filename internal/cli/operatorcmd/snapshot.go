@@ -8,13 +8,13 @@ import (
 	"io"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cluster/backup"
+	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm/recovery"
@@ -73,18 +73,10 @@ func saveSnapshot(ctx context.Context, f *admin.Flags, path string) error {
 		return err
 	}
 	defer func() { _ = from.Close() }()
-	if _, err := os.Lstat(path); err == nil {
-		return fmt.Errorf("%s exists already", path)
-	}
-	to, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".part-*")
-	if err != nil {
+	return durable.Create(path, func(to *os.File) error {
+		_, err := io.Copy(to, from)
 		return err
-	}
-	_, err = io.Copy(to, from)
-	if err = errors.Join(err, to.Sync(), to.Close()); err == nil {
-		err = os.Link(to.Name(), path) // fails if the name is taken by now
-	}
-	return errors.Join(err, os.Remove(to.Name()))
+	})
 }
 
 // snapshotSource is a snapshot and what can open it.
