@@ -10,12 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
 )
 
 // stepTimeout bounds one step of a user; it is far above what a page needs.
@@ -146,43 +143,6 @@ func (p *tab) see(text string) {
 			}
 		}
 	}))
-}
-
-// press presses the button or follows the link with a text: the last one on the page, which belongs to an open dialog if there is one.
-func (p *tab) press(text string) {
-	p.t.Helper()
-	path := fmt.Sprintf("(//*[self::button or self::a or self::summary][normalize-space()=%[1]s or @aria-label=%[1]s])[last()]", quoted(text))
-	p.do("press "+text, chromedp.WaitEnabled(path), chromedp.Click(path))
-}
-
-// tick ticks the box, or chooses the option, with a label that contains a text.
-func (p *tab) tick(text string) {
-	p.t.Helper()
-	path := fmt.Sprintf("(//label[.//input and contains(normalize-space(), %s)]//input)[last()]", quoted(text))
-	p.do("tick "+text, chromedp.WaitVisible(path), chromedp.Click(path))
-}
-
-// tickIn is like tick, within the group with a legend.
-func (p *tab) tickIn(legend, text string) {
-	p.t.Helper()
-	path := fmt.Sprintf("(//fieldset[legend[normalize-space()=%s]]//label[contains(normalize-space(), %s)]//input)[last()]", quoted(legend), quoted(text))
-	p.do("tick "+text+" in "+legend, chromedp.WaitVisible(path), chromedp.Click(path))
-}
-
-// write replaces the content of the field with a label.
-func (p *tab) write(label, text string) {
-	p.t.Helper()
-	path := fmt.Sprintf("(//*[@id=//label[normalize-space()=%[1]s]/@for or @aria-label=%[1]s])[last()]", quoted(label))
-	p.do("write "+label, chromedp.WaitVisible(path), chromedp.Focus(path),
-		chromedp.KeyEvent("a", chromedp.KeyModifiers(chromedp.ModifierCtrl)), chromedp.KeyEvent(kb.Backspace), insert(text))
-}
-
-// insert types a text.
-func insert(text string) chromedp.Action[chromedp.Void] {
-	return chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
-		_, err := cdp.Call(ctx, t, input.InsertText, input.InsertTextParams{Text: text})
-		return err
-	})
 }
 
 // literal returns a text as a JavaScript literal.
