@@ -6,6 +6,11 @@
 // address or certificate that the token itself brings; "none" and every algorithm with a shared secret do not exist here. Tokens
 // and key sets are outside input: their size and the work on them are bounded. A [Source] asks nobody but the hosts of the
 // issuers that it is given, follows no redirect, and takes no longer and no more than its limits say.
+//
+// go-jose (4.1.9) cannot give these guarantees. It accepts line ends and stray bits in base64, a crit
+// header that is empty or names b64, and PSS salts of any length, which no option changes. It parses
+// the certificates that a token brings, and knows no key_ops. The checks that would have to stay
+// around it are most of this package.
 package oidc
 
 import "errors"
