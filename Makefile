@@ -5,6 +5,8 @@ DURATION  ?= 60s
 # The certified module of Go's cryptography (FIPS 140-3); GOFIPS140=off links the current one.
 GOFIPS140 ?= v1.0.0
 export GOFIPS140
+# With -trimpath, all targets, the builds that tests start, and all checkouts share one build cache.
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
 
 ROOT    := github.com/trentkms/trent
 # Empty in a checkout without tags: the program then takes internal/node/VERSION.
@@ -18,7 +20,7 @@ help: ## list the commands
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
 
 build: ## build bin/trent
-	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/trent ./cmd/trent
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/trent ./cmd/trent
 
 run: build ## build and run trent dev on 127.0.0.1:7600
 	./bin/trent dev
@@ -29,36 +31,68 @@ cluster: build ## run a region of three processes behind HAProxy, until Ctrl-C
 tools: ## install what the tests need (SoftHSM2, HAProxy, the AWS CLI)
 	@.ci/tools
 
-test: tools build unit race integration ## run all tests
+.PHONY: quick computing timed
 
+quick: ## test the changed packages without processes, real clocks and the race detector; IN names others
+	@GO=$(GO) BASE=$(BASE) .ci/quick $(IN)
+
+# Tests on a real clock leave the processors idle much of the time, but fail beside too much other
+# work. So their phases run one after the other, and tests that only compute take what they leave.
+test: tools build ## run all tests
+	@$(MAKE) --no-print-directory -j 2 timed computing
+
+timed:
+	@$(MAKE) --no-print-directory unit
+	@$(MAKE) --no-print-directory race
+	@$(MAKE) --no-print-directory integration
+
+# Packages whose tests pass however little of a processor they get: they have no clock, or a virtual one.
+COMPUTING = api/acts api/awsjson api/cloudtrail api/console api/facts api/iam api/query api/sts api/xksproxy \
+	fsm hsm/hsmtest hsm/hsmtest/publishedrsa hsm/internal/k256 hsm/internal/mldsamu hsm/internal/mlkem hsm/kwp \
+	hsm/pkcs8 hsm/recovery hsm/soft integration/chaos/check integration/chaos/report integration/simulate \
+	region/arn region/attest region/envelope region/fault region/keyspec region/keystate region/policy region/shape region/work
+# The same holds for the long simulations of package cluster. They run once, under the race detector.
+SIMULATIONS = '^(TestReadsAreLinearizable|TestDeadTail|TestDeposedLeader|TestFailoverTime)$$'
 # Packages whose tests all run under the race detector, and therefore only there.
-RACE_ONLY = api/proxyproto api/sigv4 api/throttle cluster/backup cluster/notify cluster/places cmd/trent/config hsm hsm/xks region/federation region/membership region/mesh region/oidc
+RACE_ONLY = internal/node region/federation region/membership region/mesh region/oidc \
+	api/proxyproto api/sigv4 api/throttle cluster/backup cluster/notify cluster/places cmd/trent/config hsm hsm/xks
 # Packages that also run there, but without the tests that only compute, which would take minutes (-short).
-RACE_TOO = cluster cluster/transport internal/node
+RACE_TOO = cluster cluster/transport
 # They have a run of their own: nodes that elect leaders fail beside too much other work.
 RACE_PART = api api/audit region region/multiregion
+
+# make check vets.
+TEST = $(GO) test -vet=off -timeout 20m
+RACE = -race -tags trent_cheap_pin
+# except lists the packages that match a pattern, without some.
+except = $$($(GO) list $(1) | grep -v $(2:%=-e '^$(ROOT)/%$$'))
+
+computing: TEST := GOGC=400 nice -n 10 $(TEST)
+computing:
+	$(TEST) $(COMPUTING:%=./%)
+	$(TEST) $(RACE) -run $(SIMULATIONS) ./cluster
+	$(TEST) $(RACE) -short -run '^(TestReadersBesideApply|TestWait|TestRestoreWakesWaiters|TestRestoreIsAllOrNothing)$$' ./fsm
+	$(TEST) $(RACE) -short -run '^TestConformance$$/^(Concurrency|Close|Context|Destroy)$$' ./hsm/soft
+	$(TEST) $(RACE) -run '^TestConcurrentUse$$' ./region/policy
+	cd deploy/package && $(TEST) .
+
 # More packages at a time than there are processors: many wait for elections and timeouts rather than compute.
-TEST = $(GO) test -p 4 -timeout 20m
-
 unit:
-	$(TEST) $$($(GO) list $(PACKAGES) | grep -v -e /integration $(RACE_ONLY:%=-e '^$(ROOT)/%$$'))
-	cd deploy/package && $(GO) test .
+	$(TEST) -p 4 -skip $(SIMULATIONS) $(call except,$(PACKAGES),integration.* $(COMPUTING) $(RACE_ONLY))
 
-# The packages with concurrency, under the race detector. Of the state machine, the policies and the HSMs only the concurrent tests run there,
-# since the others are long computations. The target unit has already vetted the packages that run in both.
+# The packages with concurrency, under the race detector.
 race:
-	$(TEST) -race $(RACE_ONLY:%=./%)
-	$(TEST) -race -short -vet=off $(RACE_PART:%=./%)
-	$(TEST) -race -short -vet=off $(RACE_TOO:%=./%)
-	$(TEST) -race -short -vet=off -run '^(TestReadersBesideApply|TestWait|TestRestoreWakesWaiters|TestRestoreIsAllOrNothing)$$' ./fsm
-	$(TEST) -race -short -vet=off -run '^TestConformance$$/^(Concurrency|Close|Context|Destroy)$$' ./hsm/soft
-	$(TEST) -race -short -vet=off -run '^(TestParallel|TestCreateDomainRace|TestDeadline|TestHangingCalls|TestBusyPool|TestDestroyWaits|TestAbandonedLoad|TestTokenComesBack|TestIdleSessionsClosed)$$' ./hsm/pkcs11
-	$(TEST) -race -vet=off -run '^TestConcurrentUse$$' ./region/policy
+	$(TEST) -p 4 $(RACE) $(RACE_ONLY:%=./%)
+	$(TEST) -p 4 $(RACE) -short $(RACE_PART:%=./%)
+	$(TEST) -p 4 $(RACE) -short -skip $(SIMULATIONS) $(RACE_TOO:%=./%)
+	$(TEST) $(RACE) -short -run '^(TestParallel|TestCreateDomainRace|TestDeadline|TestHangingCalls|TestBusyPool|TestDestroyWaits|TestAbandonedLoad|TestTokenComesBack|TestIdleSessionsClosed)$$' ./hsm/pkcs11
 
-# Two packages at a time: their nodes wait for each other more than they compute. All use one program, except the chaos harness.
+# Two packages at a time, the longest first, and four tests of each: their nodes wait for each other
+# more than they compute. All use one program, except the chaos harness.
 integration:
 	$(GO) build -tags trent_published_rsa $(if $(TRENT_TEST_RACE),-race) -ldflags '-s -w' -o bin/test/trent ./cmd/trent
-	TRENT_TEST_BINARY=$${TRENT_TEST_BINARY:-$(CURDIR)/bin/test/trent} $(GO) test -count=1 -p 2 -timeout 20m ./integration/...
+	TRENT_TEST_BINARY=$${TRENT_TEST_BINARY:-$(CURDIR)/bin/test/trent} $(TEST) -count=1 -p 2 -parallel 4 \
+		./integration/cluster ./integration/chaos $(call except,./integration/...,$(COMPUTING))
 
 check: fmt vet staticcheck lint apidiff web ## format, vet, linters, exported names; types and ESLint for the console
 

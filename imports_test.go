@@ -91,6 +91,9 @@ func TestImportOrder(t *testing.T) {
 		}
 		for _, imported := range p.Imports {
 			path, ours := strings.CutPrefix(imported, module)
+			if path == "internal/testutil" && strings.HasSuffix(name, "test") {
+				continue // a package of fixtures
+			}
 			if ours && !within(path, tree) && !slices.ContainsFunc(may, func(m string) bool { return within(path, m) }) {
 				t.Errorf("%s imports %s: %s", name, path, why)
 			}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/api/awsjson"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/shape"
 )
 
@@ -54,6 +55,7 @@ func loadModel(t *testing.T) *apiModel {
 
 // TestModelIsCurrent compares the facts with the model that botocore ships, if the version that they were taken from is installed.
 func TestModelIsCurrent(t *testing.T) {
+	testutil.NotQuick(t)
 	version, err := exec.Command("python3", "-c", "import botocore; print(botocore.__version__)").Output()
 	if want := loadModel(t).Botocore; err != nil || strings.TrimSpace(string(version)) != want {
 		t.Skipf("botocore %s is not installed, but %q (%v)", want, version, err)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // The environment that turns a run of this test binary into the process that is killed.
@@ -25,6 +26,7 @@ const (
 // TestKill kills a process with 64 concurrent proposers with SIGKILL, several times on the same directory, with snapshots under way, and
 // checks that every acknowledged write is still there.
 func TestKill(t *testing.T) {
+	testutil.NotQuick(t)
 	if os.Getenv(crashDir) != "" {
 		proposeUntilKilled(t)
 		return

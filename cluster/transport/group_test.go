@@ -14,6 +14,7 @@ import (
 
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // member is a whole node on disk and TLS.
@@ -34,6 +35,7 @@ func newGroup(t testing.TB) *group { return &group{t, newAuthority(t, "cluster-1
 // start opens a member; an empty address listens anywhere.
 func (g *group) start(m *member, bootstrap bool) *member {
 	g.t.Helper()
+	testutil.NotQuick(g.t)
 	machine, err := fsm.New(fsm.Options{Fatal: func(err error) { g.t.Errorf("%s: %v", m.id, err) }})
 	if err != nil {
 		g.t.Fatal(err)

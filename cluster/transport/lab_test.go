@@ -12,6 +12,7 @@ import (
 
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // authority issues certificates for a test's cluster.
@@ -77,6 +78,7 @@ func (r *removed) refuse(id string) error {
 // open opens a port on loopback with credentials of the authority.
 func open(t testing.TB, a *authority, node string) (*Server, *removed) {
 	t.Helper()
+	testutil.NotQuick(t)
 	r := &removed{ids: map[string]bool{}}
 	s, err := Listen(Config{Listen: "127.0.0.1:0", Refused: r.refuse})
 	if err != nil {

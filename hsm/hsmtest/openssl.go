@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // openssl runs the openssl command in a directory of files; the test is skipped without it.
@@ -19,6 +20,7 @@ type openssl struct {
 
 func (s *suite) openssl() openssl {
 	s.Helper()
+	testutil.NotQuick(s.T)
 	if _, err := exec.LookPath("openssl"); err != nil {
 		s.Skip("openssl is not installed")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // inOpenCryptoki says that the process runs with a slot daemon of its own.
@@ -31,6 +32,7 @@ exec "$@"`
 
 // TestOpenCryptokiIsRefused: the software token of Debian's openCryptoki has no AES key wrap. The test runs itself again in namespaces of its own.
 func TestOpenCryptokiIsRefused(t *testing.T) {
+	testutil.NotQuick(t)
 	const module = "/usr/lib/x86_64-linux-gnu/pkcs11/libopencryptoki.so"
 	if os.Getenv(inOpenCryptoki) == "" {
 		if _, err := os.Stat(module); err != nil || os.Getuid() != 0 {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest/softhsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 const (
@@ -26,6 +27,7 @@ const (
 // softHSM returns the path of SoftHSM2. Without it the tests fail: they would prove nothing.
 func softHSM(t testing.TB) string {
 	t.Helper()
+	testutil.NotQuick(t)
 	path, err := softhsm.Module()
 	if err != nil && testing.Short() {
 		t.Skip(err)

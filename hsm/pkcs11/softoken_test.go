@@ -13,6 +13,7 @@ import (
 
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // softokenPaths are where distributions put NSS's softoken.
@@ -20,6 +21,7 @@ var softokenPaths = []string{"/usr/lib/x86_64-linux-gnu/libsoftokn3.so", "/usr/l
 
 func softoken(t *testing.T) string {
 	t.Helper()
+	testutil.NotQuick(t)
 	for _, path := range softokenPaths {
 		if _, err := os.Stat(path); err == nil {
 			return path

@@ -14,6 +14,7 @@ import (
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/soft"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 func newModule(t *testing.T) hsm.Module {
@@ -103,12 +104,13 @@ func TestCeremony(t *testing.T) {
 	if !bytes.Equal(d.auth, make([]byte, 32)) {
 		t.Error("not wiped")
 	}
-	opensslReads(t, file, passphrase)
+	t.Run("openssl", func(t *testing.T) { opensslReads(t, file, passphrase) })
 }
 
 // opensslReads shows that other programs can read the file.
 func opensslReads(t *testing.T, file, passphrase []byte) {
 	t.Helper()
+	testutil.NotQuick(t)
 	openssl, err := exec.LookPath("openssl")
 	if err != nil {
 		t.Skip("openssl is not installed")

@@ -24,8 +24,6 @@ const (
 	saltSize       = 32
 	headerSize     = len(magic) + 4 + saltSize
 	gcmOverhead    = 12 + 16
-	newIterations  = 1_000_000 // of new files: about 0.2 s on a server core
-	minIterations  = 600_000   // what OWASP recommends for PBKDF2-HMAC-SHA-256
 	maxIterations  = 10_000_000
 	sealKeySize    = 32
 	checksumOffset = sha256.Size // from the end

@@ -17,6 +17,7 @@ import (
 
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/soft"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 var pin = []byte("correct horse")
@@ -223,6 +224,7 @@ const lockEnv = "SOFT_TEST_LOCKED_TOKEN"
 
 // TestLocked tries to open a token that another process, or this one, has open.
 func TestLocked(t *testing.T) {
+	testutil.NotQuick(t)
 	if path := os.Getenv(lockEnv); path != "" {
 		_, err := soft.Open(soft.Options{Path: path, PIN: pin})
 		if !errors.Is(err, soft.ErrLocked) {

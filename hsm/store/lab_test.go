@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm/hsmtest/softhsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // workerEnv makes the test binary act as a worker. Its value is a directory whose files plant faults.
@@ -129,6 +130,7 @@ const firstPassword = "kmsPswd1"
 
 func newLab(t *testing.T) *lab {
 	t.Helper()
+	testutil.NotQuick(t)
 	module, err := softhsm.Module()
 	if err != nil {
 		t.Fatal(err)

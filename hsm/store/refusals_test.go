@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/miekg/pkcs11"
+
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 type (
@@ -195,6 +197,7 @@ func followScript(script string) {
 
 // scriptedCluster has an HSM for each script, in two zones by turns.
 func scriptedCluster(t *testing.T, scripts string) (c *Cluster, noted func() string) {
+	testutil.NotQuick(t)
 	notes := filepath.Join(t.TempDir(), "notes")
 	c = &Cluster{Command: []string{os.Args[0]}, Logger: slog.New(slog.DiscardHandler)}
 	for i, script := range strings.Fields(scripts) {

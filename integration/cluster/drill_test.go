@@ -31,21 +31,18 @@ func softHSMModule(t *testing.T) string {
 	return path
 }
 
-// ownTokens makes SoftHSM2 keep the test's tokens separate from those of the machine and of other tests.
-func ownTokens(t *testing.T) {
+// softHSMConf is the configuration of SoftHSM2 for the region's processes. It keeps their tokens apart
+// from those of the machine and of other tests.
+func (r *regionOf) softHSMConf() string { return filepath.Join(r.dir, "softhsm2.conf") }
+
+// makeToken makes a SoftHSM2 token with a label among the region's own.
+func (r *regionOf) makeToken(t *testing.T, label string) {
 	t.Helper()
-	tokens := t.TempDir()
-	conf := filepath.Join(tokens, "softhsm2.conf")
-	if err := softhsm.Configure(conf, tokens); err != nil {
+	tokens := filepath.Join(r.dir, "tokens")
+	if err := errors.Join(os.MkdirAll(tokens, 0o700), softhsm.Configure(r.softHSMConf(), tokens)); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("SOFTHSM2_CONF", conf)
-}
-
-// makeToken makes a SoftHSM2 token with a label among the test's own.
-func makeToken(t *testing.T, label string) {
-	t.Helper()
-	if err := softhsm.Init(t.Context(), os.Getenv("SOFTHSM2_CONF"), label, "1234567890abcdef", "1234567890abcdef"); err != nil {
+	if err := softhsm.Init(t.Context(), r.softHSMConf(), label, "1234567890abcdef", "1234567890abcdef"); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -54,7 +51,7 @@ func makeToken(t *testing.T, label string) {
 func (p *process) useSoftHSM(t *testing.T, label string) {
 	t.Helper()
 	module := softHSMModule(t)
-	makeToken(t, label)
+	p.region.makeToken(t, label)
 	p.edit(t, func(text string) string {
 		return strings.Replace(text, "hsm \"embedded\" {\n", fmt.Sprintf("hsm \"pkcs11\" {\n  module = %q\n  token = %q\n  allow_oaep_sha1_transport = true\n", module, label), 1)
 	})
@@ -291,6 +288,7 @@ func (r *regionOf) exitCode(args ...string) (int, string) {
 // TestRestoreDrill takes a snapshot of a region, loses the region, and restores it: with the HSM that is left, and with the recovery key in another
 // HSM. TRENT_DRILL_KEYS sets the number of keys.
 func TestRestoreDrill(t *testing.T) {
+	t.Parallel()
 	keys := 8
 	if n, err := fmt.Sscan(os.Getenv("TRENT_DRILL_KEYS"), &keys); n == 0 && err == nil {
 		keys = 8
@@ -303,7 +301,7 @@ func TestRestoreDrill(t *testing.T) {
 		{"SoftHSM2", func(t *testing.T, p *process, label string) { p.useSoftHSM(t, label) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			ownTokens(t)
+			t.Parallel()
 			drill(t, keys, c.name, func(p *process, label string) { c.hsm(t, p, label) })
 		})
 	}

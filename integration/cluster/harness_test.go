@@ -172,9 +172,16 @@ func free(t testing.TB) string {
 	return address
 }
 
+// command prepares a process of the region.
+func (r *regionOf) command(binary string, args ...string) *exec.Cmd {
+	cmd := exec.Command(binary, args...)
+	cmd.Env = append(os.Environ(), "SOFTHSM2_CONF="+r.softHSMConf())
+	return cmd
+}
+
 // run runs a trent command to its end.
 func (r *regionOf) run(args ...string) (out []byte, err error) {
-	cmd := exec.Command(r.binary, args...)
+	cmd := r.command(r.binary, args...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {
@@ -275,21 +282,20 @@ func (r *regionOf) leader() *process {
 
 func (r *regionOf) eventually(what string, ok func() bool) {
 	r.t.Helper()
-	deadline := time.Now().Add(3 * time.Minute)
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(deadline) {
+	for began := time.Now(); !ok(); {
+		waited := time.Since(began)
+		if waited > 3*time.Minute {
 			r.t.Fatalf("not within three minutes: %s", what)
 		}
-		<-tick.C
+		// Most questions start a process. Asked often during a long wait, they take a core from the nodes.
+		time.Sleep(min(50*time.Millisecond+waited/10, 250*time.Millisecond))
 	}
 }
 
 // start runs the node's process.
 func (p *process) start() {
 	p.region.t.Helper()
-	cmd := exec.Command(p.binary, "server", "--config", p.config)
+	cmd := p.region.command(p.binary, "server", "--config", p.config)
 	cmd.Stdout, cmd.Stderr = p.log, p.log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {

@@ -14,7 +14,7 @@ import (
 // TestRestoreIntoAnotherKindOfHSM takes a region from SoftHSM2 to the embedded HSM and back, with the
 // commands. Package region has the whole matrix.
 func TestRestoreIntoAnotherKindOfHSM(t *testing.T) {
-	ownTokens(t)
+	t.Parallel()
 	r := solo(t, func(p *process) { p.useSoftHSM(t, "first") })
 	first, dir := r.nodes[0], t.TempDir()
 	key, passphrase := filepath.Join(dir, "recovery.key"), filepath.Join(dir, "passphrase")

@@ -18,10 +18,10 @@ import (
 // TestHungHSM hangs the HSM module of the leader of three nodes that share a SoftHSM2 token: the node reports that and gives leadership away, the
 // others keep serving, and the node serves again once its calls return.
 func TestHungHSM(t *testing.T) {
-	ownTokens(t)
+	t.Parallel()
 	real := softHSMModule(t)
-	makeToken(t, "trent")
 	r := emptyRegion(t)
+	r.makeToken(t, "trent")
 	r.shape = func(p *process) string {
 		p.ops = free(t)
 		return plain(p) + fmt.Sprintf("listener \"ops\" {\n  address = %q\n}\n", p.ops)

@@ -204,7 +204,7 @@ func TestOnlyNodeGoesBack(t *testing.T) {
 
 // TestOnlyNodeGoesBackBehindItsHSM: the same, but the audit log went back as well. Only the HSM has seen more.
 func TestOnlyNodeGoesBackBehindItsHSM(t *testing.T) {
-	ownTokens(t)
+	t.Parallel()
 	r := emptyRegion(t)
 	r.shape = alone
 	p := r.configure()

@@ -70,7 +70,7 @@ func TestNodeOutlivesItsSurroundings(t *testing.T) {
 // TestRefusedPIN: a PIN that the HSM has refused is not tried again, since each restart by a service manager would bring the HSM's user closer to
 // being locked.
 func TestRefusedPIN(t *testing.T) {
-	ownTokens(t)
+	t.Parallel()
 	r := emptyRegion(t)
 	p := r.configure()
 	p.useSoftHSM(t, "refused")

@@ -20,6 +20,7 @@ import (
 )
 
 func TestRegionOfThree(t *testing.T) {
+	t.Parallel()
 	r := newRegion(t)
 	t.Run("writes are read everywhere at once", r.readsEverywhere)
 	t.Run("revocations", r.revocations)

@@ -41,7 +41,7 @@ var Released = sync.OnceValues(func() (string, error) {
 	for _, command := range [][]string{
 		{"git", "-C", root, "archive", "--output", archive, ReleasedCommit},
 		{"tar", "-xf", archive, "-C", dir},
-		{"go", "-C", dir, "build", "-tags", publishedrsa.Tag, "-ldflags", "-s -w", "-o", built, "./cmd/trent"},
+		{"go", "-C", dir, "build", "-trimpath", "-tags", publishedrsa.Tag, "-ldflags", "-s -w", "-o", built, "./cmd/trent"},
 	} {
 		if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
 			return "", fmt.Errorf("build the first release: %s: %w\n%s", command[0], err, out)

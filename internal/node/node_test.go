@@ -69,9 +69,6 @@ func remove(t *testing.T, path string) {
 // TestReadyRefusesAnotherRegion: a node serves only the region of its data directory. Under another name all its keys would have other
 // ARNs.
 func TestReadyRefusesAnotherRegion(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens tokens again and again, which takes long under the race detector and has no concurrency of its own")
-	}
 	f := nodetest.Config(t)
 	n, _, _ := nodetest.Region(t, f)
 	if err := n.Ready(t.Context()); err != nil {
@@ -89,9 +86,6 @@ func TestReadyRefusesAnotherRegion(t *testing.T) {
 
 // TestReadyRefusesAnEmptyRegion: a node whose initialization was interrupted says what to do.
 func TestReadyRefusesAnEmptyRegion(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens tokens again and again, which takes long under the race detector and has no concurrency of its own")
-	}
 	n := nodetest.Open(t, nodetest.Config(t), true)
 	defer n.Close(t.Context())
 	if err := n.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "operator init") {
@@ -102,9 +96,6 @@ func TestReadyRefusesAnEmptyRegion(t *testing.T) {
 // TestCutOffAuditLog: a log that ends before its committed head is reported at the start, and an auditor who has the head detects it.
 // Nothing in the log itself shows that its end was removed.
 func TestCutOffAuditLog(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens tokens again and again, which takes long under the race detector and has no concurrency of its own")
-	}
 	f := nodetest.Config(t)
 	n, _, _ := nodetest.Region(t, f)
 	chain := strings.Repeat("ab", 32)

@@ -2,7 +2,10 @@
 // this module, so any test can use it, and only tests do.
 package testutil
 
-import "testing"
+import (
+	"os"
+	"testing"
+)
 
 // Must takes the results of a call. The function that it returns gives the value, or ends the test
 // with the error:
@@ -22,3 +25,12 @@ func Must[T any](v T, err error) func(testing.TB) T {
 
 // ErrOf takes the results of a call and returns its error.
 func ErrOf[T any](_ T, err error) error { return err }
+
+// NotQuick leaves a test out of make quick, because it starts processes or waits for a real clock.
+// A fixture that does so calls it for all its tests.
+func NotQuick(t testing.TB) {
+	t.Helper()
+	if os.Getenv("TRENT_QUICK") != "" {
+		t.Skip("starts processes or waits for a real clock: make test runs it")
+	}
+}

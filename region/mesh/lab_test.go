@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/trentkms/trent/cluster/transport"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/link"
 )
 
@@ -130,6 +131,7 @@ func quick(c *memberlist.Config) {
 
 func (r *realm) open(node string, change func(*Config)) *member {
 	r.t.Helper()
+	testutil.NotQuick(r.t)
 	wire, err := transport.Listen(transport.Config{Listen: "127.0.0.1:0", Strangers: strangers})
 	if err != nil {
 		r.t.Fatal(err)

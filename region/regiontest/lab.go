@@ -16,6 +16,7 @@ import (
 	"github.com/trentkms/trent/hsm/hsmtest"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/soft"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/membership"
 	"github.com/trentkms/trent/region/shape"
@@ -56,6 +57,7 @@ func NewRegionWith(t *testing.T, name string, cc cluster.Config) *Lab {
 
 // NewRegionOn is NewRegionWith for a first node with a given HSM.
 func NewRegionOn(t *testing.T, name string, cc cluster.Config, module hsm.Module) *Lab {
+	testutil.NotQuick(t)
 	l := &Lab{T: t, Region: name}
 	clusterID := cc.ClusterID
 	first := l.Prepare("n1", module)

@@ -14,11 +14,13 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // Config returns the configuration of an embedded node in a temporary directory.
 func Config(t *testing.T) *config.File {
 	t.Helper()
+	testutil.NotQuick(t)
 	dir := t.TempDir()
 	f := &config.File{
 		Region: "us-east-1", Account: "111122223333", DataDir: dir,
