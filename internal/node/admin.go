@@ -75,6 +75,7 @@ func (n *Node) adminStatus(ctx context.Context) operator.Status {
 		Voter: st.Voter, Voters: st.Voters, AppliedIndex: st.AppliedIndex, LastIndex: st.LastIndex, RegionTime: st.RegionTime.UTC(),
 		Health: word(cmp.Or(n.membership(), n.cluster.Healthy())), Rotation: n.members.RotationHere(),
 	}
+	s.Risks, s.RisksUnchecked = n.risks()
 	if d := n.cluster.State().ActiveDomainKey(); d != nil {
 		s.DomainKey = d.Version
 	}

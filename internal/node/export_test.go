@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"net/http"
 	"path/filepath"
 	"time"
@@ -63,3 +65,19 @@ func (n *Node) SavedSnapshots() (all []string, named, metric int64, err error) {
 
 // SnapshotName returns the path of a snapshot that was taken at a time.
 func (n *Node) SnapshotName(taken string) string { return n.snapshotName(taken) }
+
+// RiskNames returns the names of all risks.
+func RiskNames() (names []string) {
+	for _, r := range riskTable {
+		names = append(names, r.name)
+	}
+	return names
+}
+
+// AskRisks asks the other nodes for their risks now.
+func (n *Node) AskRisks(ctx context.Context) { n.askRisks(ctx) }
+
+// AddCertificate gives the node a listener's certificate with a validity.
+func (n *Node) AddCertificate(from, to time.Time) {
+	n.certificates.add("api", &certificate{loaded: &tls.Certificate{Leaf: &x509.Certificate{NotBefore: from, NotAfter: to}}})
+}

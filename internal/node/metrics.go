@@ -60,7 +60,7 @@ func registerNodeMetrics(n *Node) {
 		gauge("trent_snapshot_last_success_timestamp_seconds", "When the last good snapshot that this node saved by itself was taken, in seconds since 1970; 0 if there is none.",
 			func() float64 { return float64(n.saved.Load()) })
 	}
-	n.metrics.MustRegister(&n.certificates, reachedHSMs{n})
+	n.metrics.MustRegister(&n.certificates, reachedHSMs{n}, riskCollector{n})
 	n.metrics.MustRegister(newExpiryCollector(n.cfg.Region, n.cluster.State, n.service.Now))
 	n.metrics.MustRegister(&raftCollector{status: n.cluster.Status, metrics: raftMetrics()})
 	if n.regions != nil {

@@ -64,6 +64,7 @@ type Node struct {
 	// saved is when the last good snapshot was taken that the node saved by itself, in seconds since 1970, 0 if there is none.
 	saved   atomic.Int64
 	others  others
+	peers   atomic.Pointer[peerRisks]
 	started time.Time
 	// life ends when the node begins to close.
 	life context.Context
@@ -189,6 +190,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	n.serveLeases()
 	n.serveAudit()
 	n.serveFacts()
+	n.serveRisks()
 	n.servePort()
 	if err := n.openRegions(); err != nil {
 		return nil, err
@@ -323,6 +325,7 @@ func (n *Node) Work() {
 	}
 	if n.wire != nil {
 		go n.hsm.run(n.life)
+		go n.followRisks(n.life)
 	}
 	go n.certificates.follow(n.life, n.log)
 	n.mark()

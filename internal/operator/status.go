@@ -65,6 +65,17 @@ type Status struct {
 	// DomainKey is the active version of the domain key, Rotation its latest rotation.
 	DomainKey uint32                     `json:"domainKey,omitempty"`
 	Rotation  *membership.RotationStatus `json:"rotation,omitempty"`
+	// Risks is nil from a node of release 0.2.0. RisksUnchecked are the nodes whose own risks are missing.
+	Risks          []Risk   `json:"risks"`
+	RisksUnchecked []string `json:"risksUncheckedNodes,omitempty"`
+}
+
+// Risk is something that stands between the region and production.
+type Risk struct {
+	Name    string `json:"name"`
+	Node    string `json:"node,omitempty"` // "" for a risk of the region
+	Finding string `json:"finding"`
+	Remedy  string `json:"remedy"`
 }
 
 // AllFacts is the answer of GET /v1/nodes.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region/membership"
 )
 
@@ -136,7 +138,7 @@ func stepDownCommand() *cobra.Command {
 func statusCommand() *cobra.Command {
 	var digest bool
 	cmd := admin.Command(&cobra.Command{
-		Use: "status", Short: "Show the condition of the node on this machine", Args: cli.Arguments(cobra.NoArgs),
+		Use: "status", Short: "Show the condition of the node on this machine, and the region's risks", Args: cli.Arguments(cobra.NoArgs),
 	}, operator.GetStatus, func([]string) operator.StatusRequest { return operator.StatusRequest{Digest: digest} }, func(w io.Writer, s operator.Status) error { return printStatus(w, &s) })
 	cmd.Flags().BoolVar(&digest, "digest", false, "add the digest of the state, which is the same on all nodes that have applied the same index")
 	return cmd
@@ -177,6 +179,27 @@ domain key   version %d%s
 	}
 	if err == nil && s.Digest != "" {
 		_, err = fmt.Fprintf(w, "digest       %s\n", s.Digest)
+	}
+	if err == nil && s.Risks != nil {
+		err = printRisks(w, s)
+	}
+	return err
+}
+
+func printRisks(w io.Writer, s *operator.Status) error {
+	count := "none"
+	if len(s.Risks) > 0 {
+		count = strconv.Itoa(len(s.Risks))
+	}
+	if len(s.RisksUnchecked) > 0 {
+		count += "; not checked on " + strings.Join(s.RisksUnchecked, ", ")
+	}
+	err := terminal.Say(w, "risks        %s\n", count)
+	for _, r := range s.Risks {
+		if r.Node != "" {
+			r.Name += " on node " + r.Node
+		}
+		err = cmp.Or(err, terminal.Say(w, "  %s: %s\n    %s\n", r.Name, r.Finding, r.Remedy))
 	}
 	return err
 }

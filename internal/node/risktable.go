@@ -1,0 +1,121 @@
+package node
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/trentkms/trent/cmd/trent/config"
+)
+
+// riskTable lists what can stand between a region and production, the gravest first. A row is all
+// that a risk needs: trent operator status, the operator API and the metric trent_risk read it.
+// docs/risks.md has a line for each.
+var riskTable = []risk{
+	{"no_recovery_key", ofRegion, (*Node).noRecoveryKey,
+		"Create and register one ('trent operator recovery-key --help'), keep it offline, then save a new snapshot."},
+	{"no_recent_backup", ofAllNodes, (*Node).noRecentBackup,
+		"Give at least one node a backup block. If one has it, its log says why saving fails."},
+	{"backup_not_shipped", ofAllNodes, (*Node).backupNotShipped,
+		"Set command in a node's backup block to a program that copies its last argument to another site."},
+	{"dead_voter", ofRegion, (*Node).deadVoters,
+		"Start the node again. If its machine is lost, join a new node and then run 'trent operator remove'."},
+	{"too_few_voters", ofRegion, (*Node).tooFewVoters,
+		"Add nodes until there are three: 'trent operator join-token create', then 'trent operator join' on each."},
+	{"even_voters", ofRegion, (*Node).evenVoters,
+		"Add a node: 'trent operator join-token create', then 'trent operator join' on the new one."},
+	{"pin_beside_token", ofNode, (*Node).pinBesideToken,
+		"Keep a copy of the PIN elsewhere, then supply it at each start: by pin_env, or a pin_file on another file system."},
+	{"plain_http", ofNode, (*Node).plainHTTP,
+		"Remove plain_http from the listener, or set tls_terminated if TLS ends at a load balancer."},
+	{"certificate_expiring", ofNode, (*Node).expiringCertificates,
+		"Replace a listener's certificate files; no restart is needed. Trent renews its own: the node's log says why it could not."},
+}
+
+// listOf returns a finding about items, "" if there are none.
+func listOf(what string, items []string) string {
+	if len(items) == 0 {
+		return ""
+	}
+	slices.Sort(items)
+	return what + ": " + strings.Join(items, ", ") + "."
+}
+
+func (n *Node) noRecoveryKey() string {
+	for range n.cluster.State().RecoveryKeys() {
+		return ""
+	}
+	return "No recovery key is registered: if the nodes' HSMs are lost, no snapshot opens."
+}
+
+func (n *Node) noRecentBackup() string {
+	if b := n.cfg.Backup; b != nil && time.Since(time.Unix(n.saved.Load(), 0)) < 2*b.Interval {
+		return ""
+	}
+	return "No node has saved a scheduled snapshot within twice its interval."
+}
+
+func (n *Node) backupNotShipped() string {
+	if b := n.cfg.Backup; b != nil && len(b.Command) > 0 {
+		return ""
+	}
+	return "No node ships its backups off its machine."
+}
+
+func (n *Node) deadVoters() string { return listOf("Voters that do not answer", n.peerRisks().dead) }
+
+func (n *Node) tooFewVoters() string {
+	if voters := n.cluster.Status().Voters; voters < 3 {
+		return fmt.Sprintf("The region has %d of 3 voters: it stops when one node fails.", voters)
+	}
+	return ""
+}
+
+func (n *Node) evenVoters() string {
+	if voters := n.cluster.Status().Voters; voters > 0 && voters%2 == 0 {
+		return fmt.Sprintf("%d voters survive no more failures than %d.", voters, voters-1)
+	}
+	return ""
+}
+
+func (n *Node) pinBesideToken() string {
+	if n.cfg.HSM.Kind != "embedded" || !sameFileSystem(n.cfg.HSM.PINFile, n.cfg.DataDir) {
+		return ""
+	}
+	return "The embedded HSM and its PIN file are on one file system: a copy of that disk opens every key."
+}
+
+func sameFileSystem(a, b string) bool {
+	one, err1 := os.Stat(a)
+	other, err2 := os.Stat(b)
+	return err1 == nil && err2 == nil && one.Sys().(*syscall.Stat_t).Dev == other.Sys().(*syscall.Stat_t).Dev
+}
+
+func (n *Node) plainHTTP() string {
+	var names []string
+	for _, l := range n.cfg.Listeners {
+		if l.PlainHTTP && !l.TLSBefore && l.Serves != config.ServesOps {
+			names = append(names, l.Name)
+		}
+	}
+	return listOf("Listeners that carry plaintexts and data keys without TLS", names)
+}
+
+func (n *Node) expiringCertificates() string {
+	var all []string
+	now := time.Now()
+	n.certificates.each(func(listener string, c *certificate) {
+		if trouble := c.trouble(now); trouble != "" {
+			all = append(all, fmt.Sprintf("listener %s (%s)", listener, trouble))
+		}
+	})
+	if n.wire != nil && n.wire.Credentials() != nil {
+		if leaf := n.wire.Credentials().Leaf(); leaf.NotAfter.Sub(now) < leaf.NotAfter.Sub(leaf.NotBefore)/5 {
+			all = append(all, "cluster port (valid until "+leaf.NotAfter.UTC().Format(time.RFC3339)+")")
+		}
+	}
+	return listOf("Certificates that need attention", all)
+}
