@@ -5,6 +5,7 @@ package region_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -54,7 +55,23 @@ func TestJoinAndRestoreBetweenKindsOfHSM(t *testing.T) {
 			second := m.join(t, "n2", other)
 			m.rotate(t, second, m.first)
 			m.rotate(t, m.first, second)
-			m.join(t, "n3", same)
+			if from == "embedded" {
+				err := second.Members.Remove(m.Ctx(), m.first.Id)
+				m.named(t, "Remove(the last embedded node)", fmt.Sprint(err), m.stranded(other))
+				same = region.Embedded(t, false)
+			}
+			third := m.join(t, "n3", same)
+			if from == "embedded" {
+				m.Until("the token's node leads", func() bool {
+					_, _ = m.first.Node.StepDown(m.Ctx()), third.Node.StepDown(m.Ctx()) // they may not lead
+					_, leads := second.Node.Leading()
+					return leads
+				})
+				plan, err := second.Members.RotateDomainKey(m.Ctx(), membership.RotationRequest{DryRun: true})
+				if !strings.Contains(fmt.Sprint(plan.Blocked), "allow_oaep_sha1_transport on n3") {
+					t.Errorf("RotateDomainKey(a node does not allow SHA-1) = %v, %v; want it blocked by that node", plan.Blocked, err)
+				}
+			}
 		})
 	}
 }

@@ -154,6 +154,9 @@ func (m *Members) planRotation(ctx context.Context, st *fsm.State, in *RotationR
 	if added != nil && st.RecoveryKey(added.Name) != nil {
 		block("recovery key %s is registered already", added.Name)
 	}
+	if ids := m.refusingSHA1(ctx, st); len(ids) > 0 {
+		block("the leader's HSM wraps with SHA-1 only, which these nodes do not allow: set allow_oaep_sha1_transport on %s", strings.Join(ids, ", "))
+	}
 	if keys := m.unwrappable(ctx, st); keys != "" {
 		block("%s", keys)
 	}

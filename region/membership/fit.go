@@ -2,19 +2,22 @@ package membership
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/region"
 )
 
 // listedKeys is how many keys a refusal names, so that it fits into the answer to a join.
 const listedKeys = 200
 
-// abilities is what the HSM of a joining node can do. Release 0.2.0 does not send it.
+// abilities is what a node's HSM can do. Release 0.2.0 does not send it.
 type abilities struct {
 	Keys      []keyAbility        `json:"keys"`
 	Transport []hsm.WrapMechanism `json:"transport"`
@@ -34,16 +37,86 @@ func abilitiesOf(module hsm.Module) *abilities {
 	return a
 }
 
+func (a *abilities) capabilities() hsm.Capabilities {
+	c := hsm.Capabilities{Keys: map[hsm.KeyUse][]hsm.Algorithm{}, Transport: a.Transport}
+	for _, k := range a.Keys {
+		c.Keys[k.KeyUse] = k.Algorithms
+	}
+	return c
+}
+
+// methodAbilities asks any node for its abilities.
+const methodAbilities = "hsm-abilities"
+
+func (m *Members) serveAbilities(context.Context, string, []byte) ([]byte, error) {
+	return json.Marshal(abilitiesOf(m.service.HSM()))
+}
+
+// askAbilities returns what the HSMs can do of the nodes that answer. all is false if one does not.
+func (m *Members) askAbilities(ctx context.Context) (of map[string]hsm.Capabilities, all bool) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	of = map[string]hsm.Capabilities{}
+	members := m.node.Members(ctx)
+	for _, member := range members {
+		if !member.Reachable {
+			continue
+		}
+		var a abilities
+		if b, err := m.AskNode(ctx, member.ID, methodAbilities, []byte("{}")); err == nil && json.Unmarshal(b, &a) == nil {
+			of[member.ID] = a.capabilities()
+		}
+	}
+	return of, len(of) == len(members)
+}
+
+// checkLastHolder refuses to remove the last node whose HSM has some of the region's keys, such as
+// keys made during a migration. A node that does not answer can always be removed.
+func (m *Members) checkLastHolder(ctx context.Context, st *fsm.State, id string) error {
+	of, all := m.askAbilities(ctx)
+	leaving, ok := of[id]
+	if delete(of, id); !ok || !all || len(of) == 0 {
+		return nil
+	}
+	keys, err := region.UnusableKeys(st, func(mat hsm.Material) (string, error) {
+		for _, staying := range of {
+			if staying.Can(mat.Type, mat.Usage) {
+				return "", nil
+			}
+		}
+		if leaving.Can(mat.Type, mat.Usage) {
+			return "no other HSM has such keys", nil
+		}
+		return "", nil
+	})
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	return errkind.Conflict.New("node %s is the last one that can serve these keys:%s\nJoin a node whose HSM has them first. "+
+		"To give them up, stop the node, keep its data directory, and remove it then", id, region.ListUnusable(keys, listedKeys))
+}
+
+// refusingSHA1 returns the nodes that answer and would not import what exportDomain wraps for them.
+func (m *Members) refusingSHA1(ctx context.Context, st *fsm.State) (ids []string) {
+	if m.service.HSM().Capabilities().CanTransport(hsm.WrapOAEPSHA256) {
+		return nil
+	}
+	of, _ := m.askAbilities(ctx)
+	for n := range st.Nodes() {
+		if caps, ok := of[n.ID]; ok && len(n.Transport) > 0 && hsm.WrapMechanism(n.Mechanism) != hsm.WrapOAEPSHA1 && !caps.CanTransport(hsm.WrapOAEPSHA1) {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
 // checkFit refuses a node whose HSM cannot get the domain key from this one, or cannot do with the
 // region's keys what this one can. It changes nothing, so the join token stays valid.
 func (m *Members) checkFit(ctx context.Context, st *fsm.State, in *joinRequest) error {
 	if in.Abilities == nil {
 		return nil
 	}
-	own, other := m.service.HSM().Capabilities(), hsm.Capabilities{Keys: map[hsm.KeyUse][]hsm.Algorithm{}, Transport: in.Abilities.Transport}
-	for _, k := range in.Abilities.Keys {
-		other.Keys[k.KeyUse] = k.Algorithms
-	}
+	own, other := m.service.HSM().Capabilities(), in.Abilities.capabilities()
 	both := func(mech hsm.WrapMechanism) bool { return own.CanTransport(mech) && other.CanTransport(mech) }
 	if len(in.Transport) > 0 && !both(hsm.WrapMechanism(in.Mechanism)) && !both(hsm.WrapOAEPSHA1) {
 		return fmt.Errorf("the HSMs have no mechanism for the domain key that both allow (the leader's: %v, the node's: %v); "+

@@ -48,6 +48,7 @@ func New(s *region.Service, node *cluster.Node, wire *transport.Server) *Members
 		one: notify.NewTurn(), destroying: notify.NewTurn(), certificates: notify.NewTurn(),
 		methods: peerMethods{leader: make(map[string]PeerHandler), node: make(map[string]PeerHandler)},
 	}
+	m.ServeAtNode(methodAbilities, m.serveAbilities)
 	s.FetchDomains(m.fetchDomain)
 	return m
 }
@@ -124,6 +125,9 @@ func (m *Members) mayRemove(ctx context.Context, id string) error {
 	if err != nil || st.Removed(id) {
 		return err
 	}
+	if err := m.checkLastHolder(ctx, st, id); err != nil {
+		return err
+	}
 	err = m.node.MayRemove(ctx, id)
 	if errors.Is(err, cluster.ErrNoSuchMember) && st.Node(id) != nil {
 		return nil // admitted only
@@ -140,6 +144,9 @@ func (m *Members) remove(ctx context.Context, id string) error {
 	}
 	if st.Removed(id) {
 		return nil
+	}
+	if err := m.checkLastHolder(ctx, st, id); err != nil {
+		return err
 	}
 	if id == m.node.Identity().NodeID {
 		if err := m.mayLeave(ctx, id); err != nil {
