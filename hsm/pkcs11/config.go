@@ -26,6 +26,9 @@ type PINFunc func() ([]byte, error)
 type Config struct {
 	// Module is the path of the Cryptoki library, such as /usr/lib/softhsm/libsofthsm2.so. Library.Open ignores it.
 	Module string
+	// Parameters is given to the library at its initialization, by Open and Login. NSS's softoken needs
+	// it to find its database: configdir='sql:/path'.
+	Parameters string
 
 	// TokenLabel, Serial and Slot choose the token; those that are set must all match, and exactly one token may match.
 	// A label or serial number is better than a slot number, which changes with many libraries.
@@ -61,6 +64,10 @@ type Config struct {
 	// NonExtractableDomains makes new domain keys that not even ExportDomain can wrap; it then returns ErrUnsupported. This is for partitions
 	// that all nodes share and that the vendor's own tools back up.
 	NonExtractableDomains bool
+
+	// Cautious presents the PIN only to a token that has counted no wrong one, and returns ErrNotTried
+	// otherwise. It is for checks, which must not use up the attempts that a start needs.
+	Cautious bool
 
 	// Logger receives what operators should know: recovery, hanging calls, a low PIN counter. Nothing is logged if it is nil.
 	Logger *slog.Logger

@@ -87,6 +87,8 @@ func (m *Module) login(anchor pkcs11.SessionHandle, token pkcs11.TokenInfo) erro
 		return fmt.Errorf("%w: the PIN of the %s is locked: the security officer must set a new one", ErrPIN, m.cfg.tokenName())
 	case token.Flags&pkcs11.CKF_USER_PIN_FINAL_TRY != 0:
 		return fmt.Errorf("%w: one more wrong PIN locks the %s: log in once with the vendor's tool, then start again", ErrPIN, m.cfg.tokenName())
+	case token.Flags&pkcs11.CKF_USER_PIN_COUNT_LOW != 0 && m.cfg.Cautious:
+		return fmt.Errorf("%w: the %s has counted a wrong one since its last login", ErrNotTried, m.cfg.tokenName())
 	case token.Flags&pkcs11.CKF_USER_PIN_COUNT_LOW != 0:
 		m.log.Warn("pkcs11: the token has counted a wrong PIN", "token", m.cfg.tokenName())
 	}

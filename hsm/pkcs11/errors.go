@@ -14,6 +14,9 @@ import (
 // life of the Library.
 var ErrPIN = errors.New("pkcs11: PIN not accepted")
 
+// ErrNotTried reports a PIN that was not presented because of Config.Cautious.
+var ErrNotTried = errors.New("pkcs11: the PIN was not tried")
+
 // class is what a return value of Cryptoki may mean beyond the failed call.
 type class int
 

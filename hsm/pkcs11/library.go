@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
+	"unsafe"
 
 	"github.com/miekg/pkcs11"
 
@@ -55,7 +57,9 @@ const (
 
 // Load loads and initializes the Cryptoki library at path. log may be nil. The library stays in memory for the life of
 // the process, since unloading some of them crashes.
-func Load(path string, log *slog.Logger) (*Library, error) {
+func Load(path string, log *slog.Logger) (*Library, error) { return loadWith(path, "", log) }
+
+func loadWith(path, parameters string, log *slog.Logger) (*Library, error) {
 	if path == "" {
 		return nil, errors.New("pkcs11: no module path: set it to the Cryptoki library of the HSM, a .so file")
 	}
@@ -63,7 +67,23 @@ func Load(path string, log *slog.Logger) (*Library, error) {
 	if ctx == nil {
 		return nil, fmt.Errorf("pkcs11: cannot load %s: is it there, readable, and a PKCS #11 library for this platform?", path)
 	}
+	if parameters != "" {
+		return newLibrary(path, withParameters{ctx, append([]byte(parameters), 0)}, log)
+	}
 	return newLibrary(path, ctx, log)
+}
+
+// withParameters passes a C string to C_Initialize where PKCS #11 has pReserved, as NSS wants it.
+type withParameters struct {
+	*pkcs11.Ctx
+	text []byte
+}
+
+func (w withParameters) Initialize(...pkcs11.InitializeOption) error {
+	var pin runtime.Pinner
+	defer pin.Unpin()
+	pin.Pin(&w.text[0])
+	return w.Ctx.Initialize(pkcs11.InitializeWithReserved(unsafe.Pointer(&w.text[0]))) //nolint:gosec // the binding takes a pointer
 }
 
 func newLibrary(path string, ck cryptoki, log *slog.Logger) (*Library, error) {
@@ -119,7 +139,7 @@ func (l *Library) Open(cfg Config) (hsm.Module, error) {
 // Open loads the library cfg.Module and opens the token; closing the module finalizes the library. Open it once per
 // process and library path: several tokens of one library need Load and Library.Open.
 func Open(cfg Config) (hsm.Module, error) {
-	l, err := loadWithin(cmp.Or(max(cfg.OpenTimeout, 0), DefaultOpenTimeout), cfg.Module, func() (*Library, error) { return Load(cfg.Module, cfg.Logger) })
+	l, err := loadWithin(cmp.Or(max(cfg.OpenTimeout, 0), DefaultOpenTimeout), cfg.Module, func() (*Library, error) { return loadWith(cfg.Module, cfg.Parameters, cfg.Logger) })
 	if err != nil {
 		return nil, err
 	}

@@ -3,11 +3,9 @@ package pkcs11
 import (
 	"errors"
 	"os"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
-	"unsafe"
 
 	"github.com/miekg/pkcs11"
 
@@ -34,19 +32,6 @@ func softoken(t *testing.T) string {
 	return ""
 }
 
-// nss is softoken, which must be told at its initialization where its keys are.
-type nss struct {
-	*pkcs11.Ctx
-	params []byte
-}
-
-func (n nss) Initialize(...pkcs11.InitializeOption) error {
-	var pin runtime.Pinner
-	defer pin.Unpin()
-	pin.Pin(&n.params[0])
-	return n.Ctx.Initialize(pkcs11.InitializeWithReserved(unsafe.Pointer(&n.params[0])))
-}
-
 // newSoftoken loads the module on an empty database and returns the configuration for it.
 func newSoftoken(t *testing.T, module string) (*Library, Config) {
 	t.Helper()
@@ -54,7 +39,7 @@ func newSoftoken(t *testing.T, module string) (*Library, Config) {
 	if ctx == nil {
 		t.Fatalf("cannot load %s", module)
 	}
-	lib, err := newLibrary(module, nss{ctx, []byte("configdir='sql:" + t.TempDir() + "'\x00")}, nil)
+	lib, err := newLibrary(module, withParameters{ctx, []byte("configdir='sql:" + t.TempDir() + "'\x00")}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

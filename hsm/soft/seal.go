@@ -18,9 +18,15 @@ import (
 //	sealed   = AES-256-GCM(key, content, associated data: header), with a random nonce in front
 //	file     = header || sealed || SHA-256(header || sealed)
 //
+// The header of a token whose PIN is kept by a seal (a TPM, another token) has another magic, and ends
+// with the record from which the seal gets the PIN back: length (2 bytes, big-endian) || record. So PIN
+// and record change together.
+//
 // The checksum tells a damaged file from a wrong PIN. Salt and key stay for the life of the file.
 const (
 	magic          = "trenttk1"
+	magicRecord    = "trenttk2"
+	maxRecord      = 16 << 10
 	saltSize       = 32
 	headerSize     = len(magic) + 4 + saltSize
 	gcmOverhead    = 12 + 16
@@ -36,11 +42,18 @@ type seal struct {
 }
 
 // newSeal chooses a salt and derives the key.
-func newSeal(pin []byte) (*seal, error) {
+func newSeal(pin, record []byte) (*seal, error) {
+	if len(record) > maxRecord {
+		return nil, invalid("a seal's record of %d bytes, at most %d are allowed", len(record), maxRecord)
+	}
 	header := make([]byte, headerSize)
 	copy(header, magic)
 	binary.BigEndian.PutUint32(header[len(magic):], newIterations)
 	rand.Read(header[len(magic)+4:])
+	if len(record) > 0 {
+		copy(header, magicRecord)
+		header = append(binary.BigEndian.AppendUint16(header, uint16(len(record))), record...) //nolint:gosec // bounded above
+	}
 	return deriveSeal(header, pin)
 }
 
@@ -50,7 +63,7 @@ func deriveSeal(header, pin []byte) (*seal, error) {
 	if iterations < minIterations || iterations > maxIterations {
 		return nil, fmt.Errorf("%w (%d iterations)", ErrCorrupt, iterations)
 	}
-	key, err := pbkdf2.Key(sha256.New, string(pin), header[len(magic)+4:], int(iterations), sealKeySize)
+	key, err := pbkdf2.Key(sha256.New, string(pin), header[len(magic)+4:headerSize], int(iterations), sealKeySize)
 	if err != nil {
 		return nil, fmt.Errorf("embedded HSM: deriving the sealing key: %w", err)
 	}
@@ -74,20 +87,35 @@ func (s *seal) seal(plain []byte) []byte {
 	return append(file, sum[:]...)
 }
 
-// openSeal returns the content of a file, which the caller clears. ErrCorrupt or ErrPIN.
-func openSeal(file, pin []byte) (*seal, []byte, error) {
-	if len(file) < headerSize+gcmOverhead+checksumOffset || !bytes.HasPrefix(file, []byte(magic)) {
+// splitFile checks a file's form and checksum, and returns its header and what is sealed.
+func splitFile(file []byte) (header, sealed []byte, err error) {
+	size := headerSize
+	if bytes.HasPrefix(file, []byte(magicRecord)) && len(file) >= headerSize+2 {
+		size += 2 + int(binary.BigEndian.Uint16(file[headerSize:]))
+	} else if !bytes.HasPrefix(file, []byte(magic)) {
+		return nil, nil, ErrCorrupt
+	}
+	if len(file) < size+gcmOverhead+checksumOffset {
 		return nil, nil, ErrCorrupt
 	}
 	body := file[:len(file)-checksumOffset]
 	if sum := sha256.Sum256(body); !bytes.Equal(sum[:], file[len(body):]) {
 		return nil, nil, ErrCorrupt
 	}
-	s, err := deriveSeal(body[:headerSize], pin)
+	return body[:size], body[size:], nil
+}
+
+// openSeal returns the content of a file, which the caller clears. ErrCorrupt or ErrPIN.
+func openSeal(file, pin []byte) (*seal, []byte, error) {
+	header, sealed, err := splitFile(file)
 	if err != nil {
 		return nil, nil, err
 	}
-	plain, err := s.aead.Open(nil, nil, body[headerSize:], s.header)
+	s, err := deriveSeal(header, pin)
+	if err != nil {
+		return nil, nil, err
+	}
+	plain, err := s.aead.Open(nil, nil, sealed, s.header)
 	if err != nil {
 		return nil, nil, ErrPIN
 	}

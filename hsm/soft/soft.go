@@ -53,6 +53,8 @@ type Options struct {
 	Path string
 	// PIN seals the token file. It may be cleared once Open has returned.
 	PIN []byte
+	// Record is stored in the clear with a new token file: what a seal needs to get the PIN back.
+	Record []byte
 	// Create makes a new token file if there is none. Without it, Open returns ErrNoToken, so that a mistyped path does not open an empty HSM.
 	Create bool
 	// InMemory makes a token without a file; it ends with Close. Path and PIN must be empty.

@@ -57,7 +57,7 @@ func (f *tokenFile) create(opts *Options) (*state, error) {
 	if !opts.Create {
 		return nil, fmt.Errorf("%w at %s: check the path, or create a token there", ErrNoToken, f.path)
 	}
-	seal, err := newSeal(opts.PIN)
+	seal, err := newSeal(opts.PIN, opts.Record)
 	if err != nil {
 		return nil, err
 	}
