@@ -135,6 +135,11 @@ func TakeDomains(ctx context.Context, module hsm.Module, h *backup.Header, key *
 	return nil
 }
 
+// TakeDomainsOf is TakeDomains for a state that is at hand.
+func TakeDomainsOf(ctx context.Context, module hsm.Module, st *fsm.State, key *recovery.Key) error {
+	return TakeDomains(ctx, module, backupHeader(st), key)
+}
+
 func takeDomain(ctx context.Context, module hsm.Module, d *backup.DomainKey, key *recovery.Key) error {
 	to, err := TransportKey(ctx, module)
 	if err != nil {

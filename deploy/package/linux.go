@@ -17,6 +17,9 @@ var depends = map[string][]string{
 	"rpm": {"glibc >= 2.34", "shadow-utils"},
 }
 
+// recommends are the packages that give the TPM's device to the group tss.
+var recommends = map[string][]string{"deb": {"tpm-udev"}, "rpm": {"tpm2-tss"}}
+
 // packages writes the .deb and the .rpm.
 func (r *release) packages(t target, binary string) error {
 	for _, format := range []string{"deb", "rpm"} {
@@ -37,7 +40,7 @@ func (r *release) pack(t target, binary, format string) error {
 		Maintainer: "The Trent authors <trent@localhost>", License: "Apache-2.0", Homepage: "https://github.com/trentkms/trent",
 		Description: "Key management service that speaks the AWS KMS API\nA region of one or more nodes, each with its HSM. One program is server and tools.",
 		Overridables: nfpm.Overridables{
-			Depends: depends[format],
+			Depends: depends[format], Recommends: recommends[format],
 			Contents: files.Contents{
 				at(binary, "/usr/bin/trent", "", 0o755),
 				at(filepath.Join(r.source, "deploy/systemd/trent.service"), "/usr/lib/systemd/system/trent.service", "", 0o644),

@@ -6,6 +6,7 @@ data_dir = "/var/lib/trent"
 
 # An HSM in software. docs/hsm.md has the settings of a real one.
 hsm "embedded" {
+  # With a TPM, put this in place of pin_file (docs/seals.md): seal "tpm" {}
   pin_file = "/etc/trent/hsm.pin"
 }
 

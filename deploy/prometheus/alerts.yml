@@ -39,6 +39,13 @@ groups:
         annotations:
           summary: "Calls to the HSM of {{ $labels.instance }} fail ({{ $labels.class }})"
           runbook_url: docs/alerts.md#trenthsmfails
+      - alert: TrentSealFails
+        expr: trent_seal_ok == 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} still serves, but its PIN or seal would not open its HSM at a restart"
+          runbook_url: docs/alerts.md#trentsealfails
       - alert: TrentAuditVolumeFull
         expr: trent_audit_red == 1
         for: 1m

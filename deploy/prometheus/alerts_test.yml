@@ -16,6 +16,7 @@ tests:
       - {series: 'trent_requests_total{operation="Encrypt",code="KeyUnavailableException"}', values: '0x20 3x160'}
       - {series: 'trent_hsm_calls_total{instance="n1",method="Encrypt",class="ok"}', values: '0+9000x180'}
       - {series: 'trent_hsm_calls_total{instance="n1",method="Encrypt",class="input"}', values: '0+900x180'}
+      - {series: 'trent_seal_ok{instance="n1"}', values: '1 0x5 1x180'}
       - {series: 'trent_audit_red{instance="n1"}', values: '0x180'}
       - {series: 'trent_audit_free_bytes{instance="n1"}', values: '90000000000-100000x180'}
       - {series: 'trent_certificate_expiry_timestamp_seconds{instance="n1",listener="api"}', values: '1728000x180'}
@@ -71,6 +72,7 @@ tests:
       - {series: 'trent_raft_applied_index{instance="n2"}', values: '5x120'}
       - {series: 'trent_requests_total{operation="Encrypt",code="KeyUnavailableException"}', values: '0+60x120'}
       - {series: 'trent_hsm_calls_total{instance="n1",method="Encrypt",class="unavailable"}', values: '0+60x120'}
+      - {series: 'trent_seal_ok{instance="n1"}', values: '0x120'}
       - {series: 'trent_audit_red{instance="n1"}', values: '1x120'}
       - {series: 'trent_audit_free_bytes{instance="n1"}', values: '9000000000-4000000x120'}
       - {series: 'trent_certificate_expiry_timestamp_seconds{instance="n1",listener="api"}', values: '432000x120'}
@@ -106,6 +108,7 @@ tests:
           - {labels: '{alertname="TrentNodeLags"}', value: 1}
           - {labels: '{alertname="TrentErrors"}', value: 1}
           - {labels: '{alertname="TrentHSMFails"}', value: 1}
+          - {labels: '{alertname="TrentSealFails"}', value: 1}
           - {labels: '{alertname="TrentAuditVolumeFull"}', value: 1}
           - {labels: '{alertname="TrentAuditVolumeFills"}', value: 1}
           - {labels: '{alertname="TrentCertificateExpires"}', value: 1}

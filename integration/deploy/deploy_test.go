@@ -172,12 +172,29 @@ var cases = []struct {
 }{
 	{"three nodes", nil, nil, 3},
 	{"one node with a certificate", map[string]any{"replicas": 1, "tlsSecret": "own"}, []string{"replicas=1", "tlsSecret=own"}, 1},
+	{"three nodes with TPMs", withTPM, []string{"tpm.enabled=true", "tpm.group=106", "tpm.pcrs={7}"}, 3},
 	{"five nodes with tokens", map[string]any{
 		"replicas": 5, "hsm": map[string]any{"kind": "pkcs11", "module": "/opt/hsm/lib.so", "token": "trent", "pinSecret": "trent-pin"},
 		"extraVolumes":      []any{map[string]any{"name": "hsm", "hostPath": map[string]any{"path": "/opt/hsm"}}},
 		"extraVolumeMounts": []any{map[string]any{"name": "hsm", "mountPath": "/opt/hsm"}},
 	}, []string{"replicas=5", "hsm.kind=pkcs11", "hsm.module=/opt/hsm/lib.so", "hsm.token=trent", "extraVolumes[0].name=hsm",
 		"extraVolumes[0].hostPath.path=/opt/hsm", "extraVolumeMounts[0].name=hsm", "extraVolumeMounts[0].mountPath=/opt/hsm"}, 5},
+}
+
+var withTPM = map[string]any{"tpm": map[string]any{"enabled": true, "resource": "devic.es/tpm", "device": "/dev/tpmrm0", "group": 106, "pcrs": []any{7}}}
+
+// TestChartWithTPM: both containers that open the token get the device, and nobody makes a PIN.
+func TestChartWithTPM(t *testing.T) {
+	docs := render(t, values(t, withTPM))
+	pod := at(t, find(t, docs, "StatefulSet", "trent"), "spec", "template", "spec")
+	for _, kind := range []string{"initContainers", "containers"} {
+		if got := at(t, pod, kind, 0, "resources", "limits", "devic.es/tpm"); got != 1 {
+			t.Errorf("%s ask for %v TPMs, want 1", kind, got)
+		}
+	}
+	if text := fmt.Sprint(pod); strings.Contains(text, "--pin-secret") || !strings.Contains(text, "supplementalGroups:[106]") {
+		t.Errorf("the pod is %s, want the device's group and no --pin-secret", text)
+	}
 }
 
 func TestChart(t *testing.T) {

@@ -21,7 +21,7 @@ func (n *Node) facts(ctx context.Context) (*operator.Facts, error) {
 	st, log, info := n.cluster.Status(), n.audit.Status(), n.module.Info()
 	f := &operator.Facts{
 		ID: st.NodeID, Version: Version, StartedAt: n.started.UTC(), Health: make(map[string]string),
-		HSM: operator.HSMFacts{Kind: info.Kind, Manufacturer: info.Manufacturer, Model: info.Model, Firmware: info.Firmware, Label: info.Label},
+		HSM: operator.HSMFacts{Kind: info.Kind, Manufacturer: info.Manufacturer, Model: info.Model, Firmware: info.Firmware, Label: info.Label, Protection: Protection(n.hsmBlock())},
 		Disks: []operator.DiskFacts{
 			{For: "the region's state", Free: int64(st.DiskFree), Low: st.DiskLow},
 			{For: "the audit log", Free: log.Free, Low: log.Level != audit.Green},
@@ -29,6 +29,9 @@ func (n *Node) facts(ctx context.Context) (*operator.Facts, error) {
 	}
 	for _, c := range n.checks(ctx) {
 		f.Health[c.name] = word(c.err)
+	}
+	if n.seal.token != nil {
+		f.Health["seal"] = word(n.seal.err())
 	}
 	if b := n.cfg.Backup; b != nil {
 		f.Snapshots = &operator.SnapshotFacts{Every: b.Interval.Seconds()}

@@ -92,6 +92,9 @@ func (n *Node) healthz(w http.ResponseWriter, r *http.Request) {
 	for _, c := range n.checks(r.Context()) {
 		_, _ = fmt.Fprintf(w, "%s: %s\n", c.name, word(c.err))
 	}
+	if n.seal.err() != nil { // anybody can ask, and the cause may quote a seal's program
+		_, _ = fmt.Fprintln(w, "seal: a restart may fail; 'trent operator nodes' has the cause")
+	}
 	st := n.cluster.Status()
 	_, _ = fmt.Fprintf(w, "leader: %s\napplied index: %d\nuptime: %s\n", leaderWord(st.LeaderID), st.AppliedIndex, time.Since(n.started).Round(time.Second))
 }

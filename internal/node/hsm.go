@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -10,12 +11,14 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/soft"
+	"github.com/trentkms/trent/internal/seal"
 )
 
 // OpenHSM opens the node's module. With create it may make the embedded module's token file.
@@ -26,22 +29,36 @@ func OpenHSM(cfg *config.File, create bool, log *slog.Logger) (hsm.Module, error
 	if cfg.HSM.Kind == "pkcs11" {
 		return openToken(cfg, log)
 	}
-	pin, err := ReadPIN(cfg.HSM)
-	if err != nil {
-		return nil, err
-	}
-	defer clear(pin)
-	dir := filepath.Join(cfg.DataDir, "hsm")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Dir(TokenPath(cfg)), 0o700); err != nil {
 		return nil, fmt.Errorf("embedded HSM: %w", err)
 	}
 	if generateRSA != nil {
 		log.Warn("embedded HSM: this build is for tests only: its RSA keys are published and known to everybody")
 	}
-	return soft.Open(soft.Options{
-		Path: filepath.Join(dir, "token"), PIN: pin, Create: create, Label: "trent",
-		AllowSHA1Transport: cfg.HSM.AllowOAEPSHA1Transport, GenerateRSA: generateRSA,
+	if err := CheckPCRs(cfg); err != nil {
+		log.Warn("embedded HSM: the seal is not as configured", "error", err)
+	}
+	m, err := seal.Open(context.Background(), SealOf(cfg, false, log), soft.Options{
+		Path: TokenPath(cfg), Create: create, Label: "trent", AllowSHA1Transport: cfg.HSM.AllowOAEPSHA1Transport, GenerateRSA: generateRSA,
 	})
+	if err != nil {
+		return nil, adviseOnSeal(err)
+	}
+	return m, nil
+}
+
+// pinPath returns the path of a PIN file, which may be one of systemd's credentials.
+func pinPath(c config.HSM) (string, error) {
+	name, ok := strings.CutPrefix(c.PINFile, config.CredentialsPrefix)
+	if !ok {
+		return c.PINFile, nil
+	}
+	dir := os.Getenv("CREDENTIALS_DIRECTORY")
+	if dir == "" {
+		return "", exit.Usage(fmt.Errorf("pin_file is %s, but this process has no credentials: give the unit LoadCredentialEncrypted=%s, "+
+			"and run other commands through systemd-run with the same property", c.PINFile, name))
+	}
+	return filepath.Join(dir, name), nil
 }
 
 // ReadPIN reads the PIN from its source. The caller must wipe it.
@@ -53,7 +70,11 @@ func ReadPIN(c config.HSM) ([]byte, error) {
 		}
 		return []byte(v), nil
 	}
-	b, err := os.ReadFile(c.PINFile)
+	path, err := pinPath(c)
+	if err != nil {
+		return nil, err
+	}
+	b, err := os.ReadFile(path) //nolint:gosec // the operator's own configuration
 	if err != nil {
 		return nil, fmt.Errorf("read the HSM's PIN: %w", err)
 	}

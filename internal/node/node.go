@@ -28,6 +28,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/hsm/soft"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/diskmark"
 	"github.com/trentkms/trent/region/federation"
@@ -42,6 +43,7 @@ type Node struct {
 	outside Outside
 	module  hsm.Module
 	hsm     *hsmWatch
+	seal    sealWatch
 	marks   *diskmark.Keeper // nil if the HSM keeps none
 	marking sync.WaitGroup
 	audit   *audit.Log
@@ -124,6 +126,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 		if module, err = OpenHSM(cfg, bootstrap, log); err != nil {
 			return nil, err // module may hold a nil pointer, which close must not see
 		}
+		n.seal.token, _ = module.(*soft.Module)
 	}
 	if err := n.inject.Start(n); err != nil {
 		return nil, err
@@ -329,6 +332,7 @@ func (n *Node) Work() {
 	}
 	go n.certificates.follow(n.life, n.log)
 	n.mark()
+	n.watchSeal()
 	n.sendEvents()
 	if n.cfg.Backup != nil {
 		go n.saveSnapshots(n.life)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/trentkms/trent/cluster/durable"
@@ -29,7 +30,11 @@ const refusedPINFile = "refused-pin.json"
 
 // describePIN returns the present description of a configuration's PIN file.
 func describePIN(c config.HSM) (refusedPIN, error) {
-	info, err := os.Stat(c.PINFile)
+	path, err := pinPath(c)
+	if err != nil {
+		return refusedPIN{}, err
+	}
+	info, err := os.Stat(path)
 	if err != nil {
 		return refusedPIN{}, fmt.Errorf("read the HSM's PIN: %w", err)
 	}
@@ -64,5 +69,14 @@ func noteRefusal(dataDir string, now refusedPIN, refused bool) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(path, append(b, '\n'))
+	if err := durable.WriteFile(path, append(b, '\n')); err != nil {
+		return err
+	}
+	// Root may be checking for the node's user, who has to read the file.
+	if dir, err := os.Stat(dataDir); err == nil && os.Geteuid() == 0 {
+		if owner, ok := dir.Sys().(*syscall.Stat_t); ok {
+			return os.Lchown(path, int(owner.Uid), int(owner.Gid))
+		}
+	}
+	return nil
 }

@@ -17,6 +17,8 @@ import (
 var riskTable = []risk{
 	{"no_recovery_key", ofRegion, (*Node).noRecoveryKey,
 		"Create and register one ('trent operator recovery-key --help'), keep it offline, then save a new snapshot."},
+	{"seal_fails", ofNode, (*Node).sealFails,
+		"Do not restart it. 'trent operator nodes' has the cause; 'trent operator seal change' seals the token anew."},
 	{"no_recent_backup", ofAllNodes, (*Node).noRecentBackup,
 		"Give at least one node a backup block. If one has it, its log says why saving fails."},
 	{"backup_not_shipped", ofAllNodes, (*Node).backupNotShipped,
@@ -28,7 +30,7 @@ var riskTable = []risk{
 	{"even_voters", ofRegion, (*Node).evenVoters,
 		"Add a node: 'trent operator join-token create', then 'trent operator join' on the new one."},
 	{"pin_beside_token", ofNode, (*Node).pinBesideToken,
-		"Keep a copy of the PIN elsewhere, then supply it at each start: by pin_env, or a pin_file on another file system."},
+		"Seal the node with its TPM ('trent operator seal change'), or keep a copy of the PIN elsewhere and supply it from another file system."},
 	{"plain_http", ofNode, (*Node).plainHTTP,
 		"Remove plain_http from the listener, or set tls_terminated if TLS ends at a load balancer."},
 	{"certificate_expiring", ofNode, (*Node).expiringCertificates,
@@ -82,7 +84,7 @@ func (n *Node) evenVoters() string {
 }
 
 func (n *Node) pinBesideToken() string {
-	if n.cfg.HSM.Kind != "embedded" || !sameFileSystem(n.cfg.HSM.PINFile, n.cfg.DataDir) {
+	if n.cfg.HSM.Kind != "embedded" || !sameFileSystem(n.hsmBlock().PINFile, n.cfg.DataDir) {
 		return ""
 	}
 	return "The embedded HSM and its PIN file are on one file system: a copy of that disk opens every key."

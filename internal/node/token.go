@@ -4,43 +4,66 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/pkcs11"
+	"github.com/trentkms/trent/internal/seal"
 )
 
-// openToken opens a PKCS#11 token. It does not present a PIN file that the token has refused before.
+// openToken opens a PKCS#11 token as the node's HSM.
 func openToken(cfg *config.File, log *slog.Logger) (hsm.Module, error) {
+	return presentPIN(cfg.DataDir, cfg.HSM, log, func(c pkcs11.Config) (hsm.Module, error) {
+		c.PoolSize, c.AllowHostUnwrap, c.AllowOAEPSHA1Transport = cfg.HSM.Sessions, cfg.HSM.AllowHostUnwrap, cfg.HSM.AllowOAEPSHA1Transport
+		return pkcs11.Open(c)
+	})
+}
+
+// login logs in to a token without trying what it can do.
+func login(dataDir string, h config.HSM, parameters string, cautious bool, log *slog.Logger) (seal.Session, error) {
+	s, err := presentPIN(dataDir, h, log, func(c pkcs11.Config) (*pkcs11.Session, error) {
+		c.Parameters, c.Cautious = parameters, cautious
+		return pkcs11.Login(c)
+	})
+	if errors.Is(err, pkcs11.ErrNotTried) {
+		return nil, fmt.Errorf("the token has counted a wrong PIN: %w", ErrNotTried)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// presentPIN calls open, unless the token has refused the PIN file before.
+func presentPIN[T any](dataDir string, h config.HSM, log *slog.Logger, open func(pkcs11.Config) (T, error)) (opened T, err error) {
 	var pin refusedPIN
-	if cfg.HSM.PINFile != "" {
-		var err error
-		if pin, err = describePIN(cfg.HSM); err != nil {
-			return nil, err
+	if h.PINFile != "" {
+		if pin, err = describePIN(h); err != nil {
+			return opened, err
 		}
-		if err := checkPIN(cfg.DataDir, pin); err != nil {
-			return nil, err
+		if err := checkPIN(dataDir, pin); err != nil {
+			return opened, err
 		}
 	}
 	var presented atomic.Bool
-	m, err := pkcs11.Open(pkcs11.Config{
-		Module: cfg.HSM.Module, TokenLabel: cfg.HSM.Token, PIN: func() ([]byte, error) {
-			b, err := ReadPIN(cfg.HSM)
-			presented.Store(err == nil)
-			return b, err
-		},
-		PoolSize: cfg.HSM.Sessions, AllowHostUnwrap: cfg.HSM.AllowHostUnwrap,
-		AllowOAEPSHA1Transport: cfg.HSM.AllowOAEPSHA1Transport, Serial: cfg.HSM.Serial, Logger: log,
-	})
-	if refused := errors.Is(err, pkcs11.ErrPIN); pin.File != "" && presented.Load() && (err == nil || refused) {
-		if err := noteRefusal(cfg.DataDir, pin, refused); err != nil {
+	opened, err = open(pkcs11.Config{Module: h.Module, TokenLabel: h.Token, Serial: h.Serial, Logger: log, PIN: func() ([]byte, error) {
+		b, err := ReadPIN(h)
+		presented.Store(err == nil)
+		return b, err
+	}})
+	refused := errors.Is(err, pkcs11.ErrPIN)
+	if pin.File != "" && presented.Load() && (err == nil || refused) {
+		if err := noteRefusal(dataDir, pin, refused); err != nil {
 			log.Warn("could not store whether the HSM accepted the PIN", "error", err)
 		}
 	}
-	if err != nil {
-		return nil, err // m may hold a nil pointer
+	if refused && strings.HasPrefix(h.PINFile, config.CredentialsPrefix) {
+		err = exit.Held(err) // systemd writes the file anew at each start, so the next one would present it again
 	}
-	return m, nil
+	return opened, err
 }

@@ -34,6 +34,7 @@ type Backend struct {
 type Node interface {
 	statusNode
 	accountsNode
+	sealNode
 	snapshotsNode
 	quotasNode
 	auditNode

@@ -112,6 +112,8 @@ type HSMFacts struct {
 	Model        string `json:"model,omitempty"`
 	Firmware     string `json:"firmware,omitempty"`
 	Label        string `json:"label,omitempty"`
+	// Protection is "PIN file", "sealed (KIND)" or "HSM"; a node of release 0.2.0 does not say.
+	Protection string `json:"protection,omitempty"`
 }
 
 // DiskFacts describe the free space of a disk.

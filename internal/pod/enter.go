@@ -137,7 +137,7 @@ func (e *Entry) found(ctx context.Context) error {
 	if err := errors.Join(os.MkdirAll(e.Config.DataDir, 0o700), durable.WriteFile(e.rootFile(), nil)); err != nil {
 		return err
 	}
-	err := setup.InitInto(ctx, e.Config, e.rootFile())
+	err := setup.InitInto(ctx, e.Config, nil, e.rootFile())
 	if exit.Code(err) == exit.CodeHeld {
 		e.Log.Error("the region was created, but its root credentials were lost: docs/operations.md says how to get new ones", "error", err)
 		return os.Remove(e.rootFile())

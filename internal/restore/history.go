@@ -263,7 +263,7 @@ var operatorEvents = map[effect][]string{
 		"RestoreSnapshot", "SeedAlias", "SeedKey", "SetBackTime", "UnblockServedStore",
 	},
 	harmless: {
-		"ActivateDomainKey", "CompleteAct", "ConfirmAct", "CreateClientCredentials", "FinishDomainKeyRotation",
+		"ActivateDomainKey", "ChangeSeal", "CompleteAct", "ConfirmAct", "CreateClientCredentials", "FinishDomainKeyRotation",
 		"SaveSnapshot",
 	},
 }

@@ -5,6 +5,7 @@ package setup
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -14,8 +15,10 @@ import (
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/region/membership"
 )
 
 // Region describes a new region. The secret is shown once and stored sealed.
@@ -26,14 +29,30 @@ type Region struct {
 	Account         string `json:"account"`
 	AccessKeyID     string `json:"accessKeyId"`
 	SecretAccessKey string `json:"secretAccessKey"`
+	RecoveryKey     string `json:"recoveryKey,omitempty"`
 }
 
+// NoRecoveryKey is the warning for a sealed node whose region has none.
+const NoRecoveryKey = "this node is sealed, and the region has no recovery key: if the seal is lost, so are all keys, unless another node has them. " +
+	"Make one with 'trent operator recovery-key generate', and register it"
+
 // InitInto creates the region and writes the output of init to a file. Standard output, which may be logged, then contains no secret.
-func InitInto(ctx context.Context, cfg *config.File, file string) error {
+func InitInto(ctx context.Context, cfg *config.File, recoveryKey []byte, file string) error {
 	// The file is begun first: the credentials of a region that exists cannot be shown again.
-	return durable.Replace(file, func(f *os.File) error {
-		return Init(ctx, cfg, func(r Region) error { return json.NewEncoder(f).Encode(r) }) //nolint:gosec // the file is for the secret
+	var late error
+	err := durable.Replace(file, func(f *os.File) error {
+		written := false
+		err := Init(ctx, cfg, recoveryKey, func(r Region) error {
+			err := json.NewEncoder(f).Encode(r) //nolint:gosec // the file is for the secret
+			written = err == nil
+			return err
+		})
+		if written { // the file stays, whatever has failed besides
+			late, err = err, nil
+		}
+		return err
 	})
+	return errors.Join(err, late)
 }
 
 // Done reports whether the data directory holds a node, and not what an Init has left that failed
@@ -50,8 +69,14 @@ func Done(cfg *config.File) (bool, error) {
 }
 
 // Init creates a region in the configuration's data directory. It calls deliver as soon as the
-// region exists, since the root credentials cannot be shown again.
-func Init(ctx context.Context, cfg *config.File, deliver func(Region) error) error {
+// region exists, since the root credentials cannot be shown again. recoveryKey is the public half of
+// one to register, or nil.
+func Init(ctx context.Context, cfg *config.File, recoveryKey []byte, deliver func(Region) error) error {
+	if recoveryKey != nil {
+		if _, err := membership.RecoveryKeyName(recoveryKey); err != nil {
+			return exit.Usage(err)
+		}
+	}
 	exists, err := cluster.HasNode(filepath.Join(cfg.DataDir, "raft"))
 	if err != nil {
 		return err
@@ -82,6 +107,9 @@ func Init(ctx context.Context, cfg *config.File, deliver func(Region) error) err
 			cfg.DataDir, r.Name, r.ClusterID))
 
 	}
+	if caps := n.Service().HSM().Capabilities(); recoveryKey != nil && !caps.CanTransport(hsm.WrapOAEPSHA256) && !caps.CanTransport(hsm.WrapOAEPSHA1) {
+		return exit.Held(errors.New("the HSM cannot wrap the domain key for a recovery key; if it has OAEP with SHA-1, allow_oaep_sha1_transport permits that"))
+	}
 	id, secret := node.NewCredentials()
 	defer clear(secret)
 	if err := n.Initialize(ctx, cfg.Account, id, secret); err != nil {
@@ -89,5 +117,13 @@ func Init(ctx context.Context, cfg *config.File, deliver func(Region) error) err
 	}
 	ids := n.Cluster().Identity()
 	warnOfOwner(cfg, terminal.NewLogger(cfg.Log))
-	return deliver(Region{ids.ClusterID, ids.NodeID, cfg.Region, cfg.Account, id, string(secret)})
+	var registered membership.RecoveryKeyInfo
+	if recoveryKey != nil {
+		if registered, err = n.Members().AddRecoveryKey(ctx, recoveryKey); err != nil {
+			err = fmt.Errorf("the region exists, but has no recovery key; start the node and use 'trent operator recovery-key register': %w", err)
+		}
+	} else if cfg.HSM.Seal != nil {
+		terminal.NewLoggerFrom("warn", cfg.Log).Warn(NoRecoveryKey)
+	}
+	return errors.Join(deliver(Region{ids.ClusterID, ids.NodeID, cfg.Region, cfg.Account, id, string(secret), registered.Name}), err)
 }

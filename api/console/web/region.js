@@ -14,7 +14,7 @@ import { badge, card, command, copyable, facts, head, later, notice, table } fro
  * @property {string} version
  * @property {string} startedAt
  * @property {Record<string, string>} health by part of the node: ok, or what is wrong
- * @property {{kind: string, manufacturer?: string, model?: string, label?: string}} hsm
+ * @property {{kind: string, manufacturer?: string, model?: string, label?: string, protection?: string}} hsm
  * @property {Array<{for: string, freeBytes: number, low: boolean}>} disks
  * @property {{savedAt?: string, everySeconds: number}} [snapshots]
  * @property {string} [certificateUntil]
@@ -82,7 +82,7 @@ const row = (m, n, status) => [
   h('span', null, m.address !== m.id && own(m.address), h('div', { class: 'quiet' }, copyable(m.id, `the ID of the node ${m.address}`))),
   !m.reachable ? badge('Silent', 'bad') : m.leader ? badge('Leader', 'good') : badge(m.voter ? 'Voter' : 'Joining'),
   m.reachable ? `${number(Math.max(0, status.lastIndex - m.appliedIndex))} changes` : '–',
-  n ? n.hsm.kind === 'embedded' ? 'Embedded' : own([n.hsm.manufacturer, n.hsm.model, n.hsm.label].filter(Boolean).join(' ')) : '–',
+  n ? n.hsm.kind === 'embedded' ? own(n.hsm.protection?.startsWith('sealed') ? `Embedded, ${n.hsm.protection}` : 'Embedded') : own([n.hsm.manufacturer, n.hsm.model, n.hsm.label].filter(Boolean).join(' ')) : '–',
   n ? space(n.disks) : '–',
   n ? h('span', null, own(n.version), h('div', { class: 'quiet' }, 'started ', relative(n.startedAt)), n.certificateUntil && h('div', { class: 'quiet' }, 'certificate until ', day(n.certificateUntil))) : '–',
 ];

@@ -53,6 +53,8 @@ type File struct {
 	// AttestationRoots is a file with the certificates of the authorities whose attestation documents are accepted; "" for none.
 	AttestationRoots string `hcl:"attestation_roots,optional"`
 
+	// Path is the file that Load has read, "" for a configuration from elsewhere.
+	Path string
 	// Dev is set only by trent dev: at the operator API, the account's root user may then do what otherwise needs a named operator.
 	Dev bool
 }
@@ -69,6 +71,8 @@ type HSM struct {
 	// AllowOAEPSHA1Transport permits wrapping domain keys with OAEP and SHA-1 if a token lacks SHA-256.
 	AllowOAEPSHA1Transport bool   `hcl:"allow_oaep_sha1_transport,optional"`
 	Serial                 string `hcl:"serial,optional"` // pkcs11: serial number of the token, besides or instead of its label
+	// Seal opens the embedded module in place of a PIN.
+	Seal *Seal `hcl:"seal,block"`
 }
 
 // Listener is an address that the node serves.
@@ -197,7 +201,11 @@ func Load(named string) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the configuration: %w", err)
 	}
-	return Parse(path, src)
+	f, err := Parse(path, src)
+	if err == nil {
+		f.Path = path
+	}
+	return f, err
 }
 
 // Parse checks the text of a configuration file; path names it in errors and resolves relative paths.
@@ -342,10 +350,19 @@ func (h *HSM) complete(base string) error {
 	default:
 		return errors.New("the kind is \"embedded\" or \"pkcs11\"")
 	}
-	if (h.PINFile == "") == (h.PINEnv == "") {
-		return errors.New("name the PIN's source with exactly one of pin_file and pin_env")
+	if h.Seal != nil {
+		if h.Kind != "embedded" || h.PINFile != "" || h.PINEnv != "" {
+			return errors.New("a seal block belongs to kind \"embedded\", in place of pin_file and pin_env")
+		}
+		if err := h.Seal.complete(base); err != nil {
+			return fmt.Errorf("seal %q: %w", h.Seal.Kind, err)
+		}
+		return nil
 	}
-	resolve(base, &h.PINFile)
+	if (h.PINFile == "") == (h.PINEnv == "") {
+		return errors.New("name the PIN's source with exactly one of pin_file and pin_env, or give the embedded HSM a seal block")
+	}
+	resolvePIN(base, &h.PINFile)
 	return nil
 }
 

@@ -20,6 +20,16 @@ hsm:
   # A secret whose entry pin is the PIN of the embedded HSM or of the token. For the embedded HSM it is created if it does not exist.
   pinSecret: trent-pin
 
+# Seals the embedded HSMs of a new region with the machines' TPMs, in place of the PIN. A pod then starts only on its own machine.
+tpm:
+  enabled: false
+  # The resource by which a device plugin gives the device to a container, and where it appears.
+  resource: devic.es/tpm
+  device: /dev/tpmrm0
+  # The number of the device's group on the machines (tss); 0 if everybody may use it.
+  group: 0
+  pcrs: []
+
 # A secret with tls.crt and tls.key for the API. If this is empty, the chart uses the secret trent-tls if it exists; otherwise the region's own authority issues certificates.
 tlsSecret: ""
 

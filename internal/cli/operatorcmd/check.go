@@ -30,6 +30,8 @@ type checkReport struct {
 	File     string   `json:"file"`
 	Region   string   `json:"region"`
 	Problems []string `json:"problems"`
+	// Untested is what the check had to leave out.
+	Untested []string `json:"untested,omitempty"`
 }
 
 func checkCommand() *cobra.Command {
@@ -37,8 +39,8 @@ func checkCommand() *cobra.Command {
 	var form cli.Format
 	cmd := &cobra.Command{
 		Use: "check", Short: "Test a configuration and the files that it names, and change nothing", Args: cli.Arguments(cobra.NoArgs),
-		Long: "Test a configuration and the files that it names, and change nothing. Run it as the node's user. The HSM is not\n" +
-			"tested, since it counts wrong PINs: 'trent operator hsm' does that.",
+		Long: "Test a configuration and the files that it names, and change nothing. Run it as the node's user. It tries the PIN\n" +
+			"or the seal. A PKCS#11 token gets a PIN only if it has counted no wrong one, and a refused PIN file is remembered.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			found, err := config.Find(path)
 			if err != nil {
@@ -48,9 +50,16 @@ func checkCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
+			if err := cli.ProtectProcess(); err != nil {
+				return err
+			}
 			r := checkReport{File: found, Region: cfg.Region, Problems: []string{}}
 			for _, problem := range problems(cmd.Context(), cfg) {
-				r.Problems = append(r.Problems, problem.Error())
+				if errors.Is(problem, node.ErrNotTried) {
+					r.Untested = append(r.Untested, problem.Error())
+				} else {
+					r.Problems = append(r.Problems, problem.Error())
+				}
 			}
 			if err := r.print(cmd.OutOrStdout(), form); err != nil || len(r.Problems) == 0 {
 				return err
@@ -72,6 +81,11 @@ func (r *checkReport) print(out io.Writer, form cli.Format) error {
 			return err
 		}
 	}
+	for _, what := range r.Untested {
+		if err := terminal.Say(out, "NOT TESTED: %s\n", what); err != nil {
+			return err
+		}
+	}
 	if len(r.Problems) > 0 {
 		return nil
 	}
@@ -89,12 +103,19 @@ func problems(ctx context.Context, cfg *config.File) (all []error) {
 	}
 	note("data_dir", writable(cfg.DataDir))
 	note("audit: dir", writable(cfg.Audit.Dir))
-	pin, err := node.ReadPIN(cfg.HSM)
-	clear(pin)
-	note("hsm", err)
+	var err error
 	if cfg.HSM.Module != "" {
-		note("hsm: module", readable(cfg.HSM.Module))
+		err = readable(cfg.HSM.Module)
+		note("hsm: module", err)
 	}
+	if err == nil {
+		note("hsm", node.CheckHSM(ctx, cfg, slog.New(slog.DiscardHandler)))
+	} else {
+		pin, err := node.ReadPIN(cfg.HSM)
+		clear(pin)
+		note("hsm", err)
+	}
+	note("hsm: seal", node.CheckPCRs(cfg))
 	_, err = cfg.Attestation()
 	if err != nil {
 		all = append(all, err) // which names the setting

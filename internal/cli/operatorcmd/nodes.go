@@ -18,12 +18,12 @@ func nodesCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
 		Use: "nodes", Short: "Show the condition of each node: version, HSM, disks, snapshots, certificates", Args: cli.Arguments(cobra.NoArgs),
 	}, operator.ListNodes, nil, func(out io.Writer, all *operator.AllFacts) error {
-		t := cli.NewTable(out, "NODE\tVERSION\tHEALTH\tHSM\tFREE SPACE\tSNAPSHOT\tCERTIFICATE UNTIL")
+		t := cli.NewTable(out, "NODE\tVERSION\tHEALTH\tHSM\tFREE SPACE\tSNAPSHOT\tCERTIFICATE UNTIL\tPROTECTION")
 		for _, f := range all.Nodes {
-			t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s", f.ID, f.Version, trouble(f), strings.TrimSpace(f.HSM.Kind+" "+f.HSM.Label), freeSpace(f), savedAt(f), day(f.CertificateUntil))
+			t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s", f.ID, f.Version, trouble(f), strings.TrimSpace(f.HSM.Kind+" "+f.HSM.Label), freeSpace(f), savedAt(f), day(f.CertificateUntil), protection(f.HSM))
 		}
 		for id, why := range all.Silent {
-			t.Row("%s\t\t%s\t\t\t\t", id, why)
+			t.Row("%s\t\t%s\t\t\t\t\t", id, why)
 		}
 		return t.Flush()
 	})
@@ -70,4 +70,15 @@ func day(t time.Time) string {
 		return "-"
 	}
 	return t.UTC().Format(time.DateOnly)
+}
+
+// protection returns a node's level. Releases that do not tell it have no seals.
+func protection(h operator.HSMFacts) string {
+	switch {
+	case h.Protection != "":
+		return h.Protection
+	case h.Kind == "pkcs11":
+		return "HSM"
+	}
+	return "PIN file"
 }

@@ -24,15 +24,15 @@ import (
 // Command returns trent operator.
 func Command() *cobra.Command {
 	return cli.Group("operator", "Set up and manage a node", initCommand(), accountCommand(), joinCommand(), joinTokenCommand(), envCommand(), checkCommand(), membersCommand(), nodesCommand(), removeCommand(), stepDownCommand(),
-		setBackTimeCommand(), statusCommand(), snapshotCommand(), hsmCommand(), quotasCommand(), guardrailCommand(), rotateCommand(), recoveryKeyCommand(), operatorsCommand(), confirmationsCommand(), xksCommand(), recoverCommand(), debugCommand(),
+		setBackTimeCommand(), statusCommand(), snapshotCommand(), hsmCommand(), sealCommand(), quotasCommand(), guardrailCommand(), rotateCommand(), recoveryKeyCommand(), operatorsCommand(), confirmationsCommand(), xksCommand(), recoverCommand(), debugCommand(),
 		federateCommand(), unfederateCommand(), regionsCommand(), regionCommand(), podCommand())
 }
 
 func initCommand() *cobra.Command {
 	var (
-		path, credentials string
-		form              cli.Format
-		ifNew             bool
+		path, credentials, recoveryKey string
+		form                           cli.Format
+		ifNew                          bool
 	)
 	cmd := &cobra.Command{
 		Use:   "init",
@@ -53,13 +53,20 @@ func initCommand() *cobra.Command {
 					return err
 				}
 			}
-			if credentials != "" {
-				return setup.InitInto(cmd.Context(), cfg, credentials)
+			var public []byte
+			if recoveryKey != "" {
+				if public, err = readPublic(recoveryKey); err != nil {
+					return exit.Usage(err)
+				}
 			}
-			return setup.Init(cmd.Context(), cfg, func(r setup.Region) error { return printInit(cmd.OutOrStdout(), form, r) })
+			if credentials != "" {
+				return setup.InitInto(cmd.Context(), cfg, public, credentials)
+			}
+			return setup.Init(cmd.Context(), cfg, public, func(r setup.Region) error { return printInit(cmd.OutOrStdout(), form, r) })
 		},
 	}
 	cmd.Flags().StringVar(&path, "config", "", config.Usage)
+	cmd.Flags().StringVar(&recoveryKey, "recovery-key", "", "register this recovery key: the FILE.pub of 'trent operator recovery-key generate'")
 	cmd.Flags().BoolVar(&ifNew, "if-new", false, "do nothing if the data directory already contains a node")
 	cmd.Flags().StringVar(&credentials, "credentials-file", "", "write the result to this file as JSON, readable by its owner only, instead of printing it")
 	cli.FormatFlag(cmd, &form)
@@ -73,6 +80,10 @@ func printInit(out io.Writer, form cli.Format, r setup.Region) error {
 	if form == cli.FormatJSON {
 		return json.NewEncoder(out).Encode(r)
 	}
+	hint := startHint
+	if r.RecoveryKey != "" {
+		hint = "Recovery key " + r.RecoveryKey + " is registered.\n" + hint
+	}
 	_, err := fmt.Fprintf(out, `Region %s was created. This node is %s of cluster %s.
 
 Root credentials of account %s. They are shown once; keep them safe:
@@ -81,7 +92,7 @@ Root credentials of account %s. They are shown once; keep them safe:
   AWS_SECRET_ACCESS_KEY=%s
 
 %s
-`, r.Region, r.NodeID, r.ClusterID, r.Account, r.AccessKeyID, r.SecretAccessKey, startHint)
+`, r.Region, r.NodeID, r.ClusterID, r.Account, r.AccessKeyID, r.SecretAccessKey, hint)
 	return err
 }
 

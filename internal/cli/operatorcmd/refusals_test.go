@@ -134,7 +134,7 @@ func TestInitOfARunningNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	err := setup.Init(t.Context(), s.File, func(r setup.Region) error { return printInit(&out, cli.FormatText, r) })
+	err := setup.Init(t.Context(), s.File, nil, func(r setup.Region) error { return printInit(&out, cli.FormatText, r) })
 	if err == nil || exit.Code(err) != exit.CodeHeld || out.Len() > 0 {
 		t.Fatalf("%v, exit code %d, %s", err, exit.Code(err), out.String())
 	}

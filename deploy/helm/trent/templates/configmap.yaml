@@ -16,7 +16,14 @@ data:
       module   = "{{ .Values.hsm.module }}"
       token    = "{{ .Values.hsm.token }}"
       {{- end }}
+      {{- if .Values.tpm.enabled }}
+      seal "tpm" {
+        device = "{{ .Values.tpm.device }}"
+        pcrs   = {{ .Values.tpm.pcrs | toJson }}
+      }
+      {{- else }}
       pin_file = "/etc/trent/pin/pin"
+      {{- end }}
     }
 
     listener "api" {

@@ -33,6 +33,9 @@ spec:
         runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
+        {{- if and .Values.tpm.enabled .Values.tpm.group }}
+        supplementalGroups: [{{ int .Values.tpm.group }}]
+        {{- end }}
         seccompProfile:
           type: RuntimeDefault
       affinity:
@@ -59,7 +62,7 @@ spec:
             - --first={{ .Release.Name }}-0
             - --secret={{ .Release.Name }}-nodes
             - --root-secret={{ .Release.Name }}-root
-            {{- if eq .Values.hsm.kind "embedded" }}
+            {{- if and (eq .Values.hsm.kind "embedded") (not .Values.tpm.enabled) }}
             - --pin-secret={{ .Values.hsm.pinSecret }}
             {{- end }}
             - --via={{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc:7602
@@ -70,6 +73,10 @@ spec:
                   fieldPath: metadata.name
             - name: TRENT_ADVERTISE
               value: "$(POD_NAME).{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc:7602"
+          {{- if and .Values.tpm.enabled .Values.tpm.resource }}
+          resources:
+            limits: { "{{ .Values.tpm.resource }}": 1 }
+          {{- end }}
           securityContext: &confined
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -111,7 +118,17 @@ spec:
             periodSeconds: 1
             timeoutSeconds: 3
             failureThreshold: 2
+          {{- if and .Values.tpm.enabled .Values.tpm.resource }}
+          resources:
+            requests: {{ index .Values.resources "requests" | toJson }}
+            limits:
+              "{{ .Values.tpm.resource }}": 1
+              {{- range $name, $limit := index .Values.resources "limits" }}
+              "{{ $name }}": {{ $limit | toJson }}
+              {{- end }}
+          {{- else }}
           resources: {{ .Values.resources | toJson }}
+          {{- end }}
           securityContext: *confined
           volumeMounts:
             - { name: data, mountPath: /var/lib/trent }

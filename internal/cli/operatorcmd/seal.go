@@ -1,0 +1,133 @@
+package operatorcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/setup"
+	"github.com/trentkms/trent/internal/terminal"
+)
+
+func sealCommand() *cobra.Command {
+	return cli.Group("seal", "Change or replace the PIN or seal of this node's embedded HSM", sealChangeCommand(), sealRecoverCommand())
+}
+
+const oldCopies = "Old copies of the token file, as in backups of the disk, still open with the old PIN or seal. They hold the\n" +
+	"domain key until you run 'trent operator rotate-domain-key --destroy-old', once every node is changed."
+
+func sealChangeCommand() *cobra.Command {
+	f := admin.Flags{Local: true}
+	var oldPIN, oldConfig string
+	cmd := &cobra.Command{
+		Use: "change", Short: "Protect the embedded HSM with the PIN or seal that the configuration names now", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Protect the embedded HSM with the PIN or seal that the configuration names now. Edit the hsm block first.\n\n" +
+			"A running node reads its configuration file again and keeps serving; it does not need the old PIN or seal. A stopped\n" +
+			"node needs it. After a crash the token opens with either the old or the new one: run the command again.",
+		Example: "  trent operator seal change\n  runuser -u trent -- trent operator seal change --old-pin-file /etc/trent/hsm.pin",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			out, err := changeSeal(cmd, &f, oldPIN, oldConfig)
+			if err != nil {
+				return err
+			}
+			if out.NoRecoveryKey {
+				_ = terminal.Say(cmd.ErrOrStderr(), "WARNING: %s\n", setup.NoRecoveryKey)
+			}
+			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error {
+				err := terminal.Say(w, "The token now opens as %s says. Protection: %s.\n", cmp.Or(out.Config, "the configuration"), out.Protection)
+				if !out.Audited {
+					err = errors.Join(err, terminal.Say(w, "The change may be missing from the audit log: the node is stopped or has no quorum.\n"))
+				}
+				_, e := fmt.Fprintln(w, oldCopies)
+				return errors.Join(err, e)
+			})
+		},
+	}
+	f.Add(cmd)
+	cmd.Flags().StringVar(&oldPIN, "old-pin-file", "", "for a stopped node: file with the token's present PIN")
+	cmd.Flags().StringVar(&oldConfig, "old-config", "", "for a stopped node: configuration whose hsm block opens the token at present")
+	return cmd
+}
+
+func changeSeal(cmd *cobra.Command, f *admin.Flags, oldPIN, oldConfig string) (*operator.SealChanged, error) {
+	if oldPIN != "" && oldConfig != "" {
+		return nil, exit.Usage(errors.New("give --old-pin-file or --old-config, not both"))
+	}
+	if f.Socket != "" {
+		return operator.ChangeSeal.Call(cmd.Context(), f, operator.None{})
+	}
+	cfg, err := config.Load(f.Config)
+	if err != nil {
+		return nil, exit.Usage(err)
+	}
+	if c, err := net.Dial("unix", cfg.AdminSocket); err == nil {
+		_ = c.Close()
+		return operator.ChangeSeal.Call(cmd.Context(), f, operator.None{})
+	}
+	old := cfg.HSM
+	if oldPIN != "" {
+		old = config.HSM{Kind: "embedded", PINFile: oldPIN}
+	}
+	if oldConfig != "" {
+		before, err := config.Load(oldConfig)
+		if err != nil {
+			return nil, exit.Usage(err)
+		}
+		old = before.HSM
+	}
+	if err := cli.ProtectProcess(); err != nil {
+		return nil, err
+	}
+	return setup.ChangeSeal(cmd.Context(), cfg, old)
+}
+
+func sealRecoverCommand() *cobra.Command {
+	var path, keyFile, passphrase string
+	var form cli.Format
+	cmd := &cobra.Command{
+		Use: "recover", Short: "Give a node whose PIN or seal is lost a new token, with the recovery key", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Give a stopped node whose PIN or seal is lost a new token, protected as the configuration says. The domain key comes\n" +
+			"from the node's own data, by way of the recovery key: no snapshot is needed, and no change is lost. The old token is kept.",
+		Example: "  runuser -u trent -- trent operator seal recover --recovery-key recovery.key --passphrase-file -",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			cfg, err := config.Load(path)
+			if err != nil {
+				return exit.Usage(err)
+			}
+			if err := cli.ProtectProcess(); err != nil {
+				return err
+			}
+			key, err := readRecoveryKey(keyFile, passphrase, cmd.InOrStdin())
+			if err != nil {
+				return err
+			}
+			if key == nil {
+				return exit.Usage(errors.New("give the recovery key with --recovery-key"))
+			}
+			kept, err := setup.RecoverSeal(cmd.Context(), cfg, key)
+			if err != nil {
+				return err
+			}
+			if form == cli.FormatJSON {
+				return encode(cmd.OutOrStdout(), map[string]string{"protection": node.Protection(cfg.HSM), "kept": kept})
+			}
+			return terminal.Say(cmd.OutOrStdout(), "The node has a new token and can start. Protection: %s. The old token: %s\n",
+				node.Protection(cfg.HSM), cmp.Or(kept, "there was none"))
+		},
+	}
+	cmd.Flags().StringVar(&path, "config", "", config.Usage)
+	cmd.Flags().StringVar(&keyFile, "recovery-key", "", "a recovery key of the region")
+	passphraseFlag(cmd, &passphrase)
+	cli.FormatFlag(cmd, &form)
+	return cmd
+}
