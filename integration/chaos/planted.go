@@ -28,6 +28,8 @@ type hunt struct {
 	// snapshot is the number of entries between snapshots.
 	snapshot int
 	length   time.Duration
+	// recovery shortens the wait for a region that the fault may stop for good.
+	recovery time.Duration
 	// regions is the number of regions, 1 if 0.
 	regions int
 	// liar adds a region that lies.
@@ -44,7 +46,7 @@ var hunts = []hunt{
 	{bug: planted.JoinRunningRound, faults: "slow-apply,delay", workloads: "lifecycle,aliases", runs: 6},
 	{bug: planted.AckUnknown, faults: "kill,isolate", workloads: "lifecycle,aliases,storm"},
 	{bug: planted.UnknownIsRefusal, faults: "kill,isolate", workloads: "lifecycle,aliases,storm", runs: 6},
-	{bug: planted.AckBeforeSync, faults: "kill-all", workloads: "lifecycle,ledger"},
+	{bug: planted.AckBeforeSync, faults: "kill-all", workloads: "lifecycle,ledger", recovery: 15 * time.Second},
 	{bug: planted.SkipReadSet, faults: "none", workloads: "rights", runs: 6},
 	{bug: planted.ForgetRetryIDs, faults: "kill,lost-answers", workloads: "storm,digests", snapshot: 40},
 	{bug: planted.IgnoreRetryIDs, faults: "lost-answers", workloads: "storm"},
@@ -178,7 +180,7 @@ func (h hunt) options(o options, dir string, run int) *options {
 	if h.regions > 0 {
 		one.Regions = h.regions
 	}
-	one.Liar = h.liar
+	one.Liar, one.recovery = h.liar, h.recovery
 	if h.snapshot > 0 {
 		one.Snapshot = h.snapshot
 	}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -282,7 +283,7 @@ func (r *running) traffic(ctx context.Context) error {
 	r.result.Faulted[0] = r.clock.Now()
 	limit, cancel := context.WithTimeout(ctx, r.o.Duration-2*calm)
 	r.slow = max(slowness(), 1)
-	runner := nemesis.Runner{Lab: r.lab, Now: r.clock.Now, Log: r.log.printf, Recovery: times(recovery, r.slow), BeforeLoss: r.loses, Skewed: r.skew.set, Ahead: r.skew.ahead, Note: r.note}
+	runner := nemesis.Runner{Lab: r.lab, Now: r.clock.Now, Log: r.log.printf, Recovery: times(cmp.Or(r.o.recovery, recovery), r.slow), BeforeLoss: r.loses, Skewed: r.skew.set, Ahead: r.skew.ahead, Note: r.note}
 	r.result.Events, err = runner.Run(limit, steps)
 	for _, ev := range r.result.Events {
 		if ev.Broken != "" {
@@ -353,6 +354,8 @@ func (r *running) judge(ctx context.Context, failed error) error {
 			r.result.Anomalies = append(r.result.Anomalies, found...)
 		}
 		r.result.Converged = r.target.Converged
+	} else {
+		r.result.Anomalies = append(r.result.Anomalies, r.forgetful()...)
 	}
 	r.result.Anomalies = append(r.result.Anomalies, r.readLogs()...)
 	if len(r.result.Anomalies) > 0 {
@@ -396,6 +399,20 @@ func (r *running) readLogs() (found []check.Anomaly) {
 					found = append(found, check.Anomaly{Workload: "logs", Text: n.Name + " wrote: " + strings.TrimSpace(line)})
 				}
 			}
+		}
+	}
+	return found
+}
+
+// forgetful finds the nodes that have lost entries which they had acknowledged, although no fault
+// touched their disks. Such nodes do not vote, so the region may stop before a client sees the loss.
+func (r *running) forgetful() (found []check.Anomaly) {
+	if slices.ContainsFunc(r.result.Events, func(e nemesis.Event) bool { return slices.Contains(e.Step.Faults, "disk-reverted") }) {
+		return nil
+	}
+	for _, n := range r.lab.Nodes() {
+		if line := n.Logged(0, "the data directory is older than what this node has acknowledged"); line != "" && !n.LostDisk && !n.Replaced {
+			found = append(found, check.Anomaly{Workload: "logs", Text: n.Name + " wrote: " + line})
 		}
 	}
 	return found
