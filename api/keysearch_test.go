@@ -76,6 +76,10 @@ func TestSearchKeys(t *testing.T) {
 	some := l.newUser(owner, "some", `{"Version":"2012-10-17","Statement":[
 		{"Effect":"Allow","Action":["kms:ListKeys","kms:ListAliases"],"Resource":"*"},
 		{"Effect":"Allow","Action":"kms:DescribeKey","Resource":"*","Condition":{"StringEquals":{"kms:KeySpec":"HMAC_256"}}}]}`)
+	byID := "Billing signer" // of keys whose type the caller may not see
+	if *ids["signer"] < *ids["Billing"] {
+		byID = "signer Billing"
+	}
 	for _, c := range []struct{ input, all, some string }{
 		{`{}`, "Billing mac orders signer -", "Billing mac orders signer -"},
 		{`{"Descending":true}`, "signer orders mac Billing -", "signer orders mac Billing -"},
@@ -94,8 +98,8 @@ func TestSearchKeys(t *testing.T) {
 		{`{"Filters":[` + filter("KeyManager", "CUSTOMER") + `]}`, "Billing mac orders signer -", "mac"},
 		{`{"Filters":[` + filter("KeyId", (*ids["signer"])[len(*ids["signer"])-36:]) + `]}`, "signer", "signer"},
 		{`{"Text":" arn:aws:kms:us-east-1:` + owner + `:alias/Bill "}`, "Billing", "Billing"},
-		{`{"SortBy":"KeyType","Filters":[` + filter("Alias", "g") + `]}`, "signer Billing", "signer Billing"},
-		{`{"SortBy":"KeyType","Descending":true,"Filters":[` + filter("Alias", "g") + `]}`, "Billing signer", "Billing signer"},
+		{`{"SortBy":"KeyType","Filters":[` + filter("Alias", "g") + `]}`, "signer Billing", byID},
+		{`{"SortBy":"KeyType","Descending":true,"Filters":[` + filter("Alias", "g") + `]}`, "Billing signer", byID},
 		{`{"Filters":[{"Name":"Tag","Key":"Team","Value":"RED"}]}`, "orders", ""},
 		{`{"Filters":[` + filter("CustomKeyStoreId", "cks-1234567890abcdef0") + `]}`, "", ""},
 		{`{"Filters":[` + filter("NotUsedFor", "1") + `]}`, "", ""},
@@ -234,5 +238,34 @@ func TestSearchManyKeys(t *testing.T) {
 	}
 	if answer := l.raw(root, "kms", time.Now(), "TrentService.SearchKeys", `{"SortBy":"KeyId","Marker":"x"}`); !strings.Contains(answer, "InvalidMarkerException") {
 		t.Errorf("a foreign marker gets %s", answer)
+	}
+}
+
+// TestSearchByTypeHidesTypes: keys that the caller may not describe come last by id, in both directions.
+func TestSearchByTypeHidesTypes(t *testing.T) {
+	t.Parallel()
+	l := newGrantLab(t)
+	idOf := func(spec types.KeySpec, usage types.KeyUsageType) string {
+		_, id, _ := strings.Cut(*l.key(func(in *kms.CreateKeyInput) { in.KeySpec, in.KeyUsage = spec, usage }), "/")
+		return id
+	}
+	hidden := []string{idOf("SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT"), idOf("ECC_NIST_P256", "SIGN_VERIFY")}
+	slices.Sort(hidden)
+	want := append([]string{idOf("HMAC_256", "GENERATE_VERIFY_MAC")}, hidden...)
+	who := l.newUser(owner, "some", `{"Version":"2012-10-17","Statement":[
+		{"Effect":"Allow","Action":["kms:ListKeys","kms:ListAliases"],"Resource":"*"},
+		{"Effect":"Allow","Action":"kms:DescribeKey","Resource":"*","Condition":{"StringEquals":{"kms:KeySpec":"HMAC_256"}}}]}`)
+	for _, descending := range []bool{false, true} {
+		var got []string
+		for marker, more := "", true; more; {
+			found := l.search(who, fmt.Sprintf(`{"SortBy":"KeyType","Descending":%t,"Limit":1%s}`, descending, marker))
+			for _, k := range found.Keys {
+				got = append(got, k.KeyID)
+			}
+			marker, more = fmt.Sprintf(`,"Marker":%q`, found.NextMarker), found.Truncated
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("SearchKeys(by type, descending %t) = %v, want %v", descending, got, want)
+		}
 	}
 }

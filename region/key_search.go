@@ -98,12 +98,12 @@ const (
 
 // SearchKeys finds keys of the caller's account. A key that the caller may not describe is found by what ListKeys and ListAliases show of it
 // alone, and by a tag only if the caller may list its tags.
-func (s *Service) SearchKeys(_ context.Context, c *Call, in *SearchKeysInput) (*SearchKeysOutput, error) {
+func (s *Service) SearchKeys(ctx context.Context, c *Call, in *SearchKeysInput) (*SearchKeysOutput, error) {
 	question, err := json.Marshal([]any{in.Text, in.Filters, in.MatchAny, in.SortBy, in.Descending})
 	if err != nil {
 		return nil, err
 	}
-	after, err := c.OpenMarker(string(question), in.Marker)
+	after, err := s.openHiddenMarker(ctx, c, string(question), in.Marker)
 	if err != nil {
 		return nil, err
 	}
@@ -115,20 +115,29 @@ func (s *Service) SearchKeys(_ context.Context, c *Call, in *SearchKeysInput) (*
 	limit := int(in.Limit.Or(100))
 	last := after
 	for k, place := range q.keys(after) {
-		if len(out.Keys) == limit || !q.goesOn(k) {
-			out.NextMarker, out.Truncated = shape.Some(c.SealMarker(string(question), last)), true
+		// A full page ends at the next key that is likely to be shown. It must not tell that foreign keys follow.
+		full, foreign := len(out.Keys) == limit, k != nil && k.Account != c.Caller.Account
+		if out.Truncated = full && !foreign && !q.untyped || !q.goesOn(k); out.Truncated {
 			break
 		}
-		if k != nil && k.Account == c.Caller.Account {
+		if k != nil && !foreign {
 			if found, ok := q.look(k); ok {
-				if !c.Work.Fits(ItemBytes + len(k.Description) + 300*len(found.AliasNames)) {
-					out.NextMarker, out.Truncated = shape.Some(c.SealMarker(string(question), last)), true
+				if out.Truncated = full || !c.Work.Fits(ItemBytes+len(k.Description)+300*len(found.AliasNames)); out.Truncated {
 					break
 				}
 				out.Keys = append(out.Keys, found)
 			}
 		}
 		last = place
+	}
+	if out.Truncated {
+		marker := c.SealMarker(string(question), last)
+		if _, dated := keyDates[in.SortBy]; dated && last != "" {
+			if marker, err = s.sealHiddenMarker(ctx, c, string(question), last); err != nil {
+				return nil, err
+			}
+		}
+		out.NextMarker = shape.Some(marker)
 	}
 	return out, c.Work.Err()
 }
@@ -154,6 +163,8 @@ type keySearch struct {
 	looked  int // keys
 	// named is the alias at which an order has the key that is looked at, "" in orders that are not by aliases.
 	named string
+	// untyped says that the order by type has come to the keys that the caller may not describe.
+	untyped bool
 }
 
 // goesOn charges the work of looking at a key, or of skipping one if it is nil, and reports whether the search may continue. The first key is always
@@ -179,6 +190,9 @@ func (q *keySearch) look(k *fsm.Key) (FoundKey, bool) {
 		return FoundKey{}, false
 	}
 	described := q.allowed(k, "DescribeKey")
+	if q.SortBy == "KeyType" && described == q.untyped {
+		return FoundKey{}, false // it is in another part of the order
+	}
 	may := known{
 		details: described, tags: !q.asks("Tag") || described && q.allowed(k, "ListResourceTags"),
 		use: !q.asks("NotUsedFor") && !q.WithLastUsage || described && q.allowed(k, "GetKeyLastUsage"),
@@ -312,11 +326,13 @@ func keyType(k *fsm.Key) string {
 	return "Asymmetric"
 }
 
+// keyDates are the orders by date.
+var keyDates = map[string]fsm.KeyDate{"DeletionDate": fsm.DateOfDeletion, "RotationDate": fsm.DateOfRotation, "ExpirationDate": fsm.DateOfExpiry}
+
 // keys yields the keys in the requested order, each with its place, after which the next page continues. Some orders have keys of other
 // accounts among them, and nil for rows that are passed over.
 func (q *keySearch) keys(after string) func(yield func(*fsm.Key, string) bool) {
-	dates := map[string]fsm.KeyDate{"DeletionDate": fsm.DateOfDeletion, "RotationDate": fsm.DateOfRotation, "ExpirationDate": fsm.DateOfExpiry}
-	if date, ok := dates[q.SortBy]; ok {
+	if date, ok := keyDates[q.SortBy]; ok {
 		return func(yield func(*fsm.Key, string) bool) {
 			for k, place := range q.call.State.DatedKeys(date, []byte(after)) {
 				if !yield(k, string(place)) {
@@ -331,8 +347,15 @@ func (q *keySearch) keys(after string) func(yield func(*fsm.Key, string) bool) {
 		// Keys without an alias come last in either direction.
 		"Alias": {{"a", q.byAlias}, {"k", q.byID(func(k *fsm.Key) bool { return k.AliasCount == 0 })}},
 	}[q.SortBy]
-	if q.SortBy == "KeyType" && q.Descending {
-		slices.Reverse(parts)
+	if q.SortBy == "KeyType" {
+		if q.Descending {
+			slices.Reverse(parts)
+		}
+		// Keys that the caller may not describe come last in either direction: their position would reveal their type.
+		parts = append(parts, keyPart{"u", func(after string, yield func(*fsm.Key, string) bool) bool {
+			q.untyped = true
+			return q.byID(func(*fsm.Key) bool { return true })(after, yield)
+		}})
 	}
 	return joined(parts, after)
 }
