@@ -200,6 +200,9 @@ func clashFault(with fsm.Clash) error {
 
 // checkStore checks that a new or changed store can work: its names are free, and its proxy answers. by is a new credential, nil for the row's.
 func (s *Service) checkStore(ctx context.Context, c *Call, row *fsm.KeyStore, by *XksCredential) error {
+	if !s.routeOf(row).Admits(row.Account) { // before the clashes, which tell of the route's users
+		return s.checkRoute(row)
+	}
 	for other := range c.State.AllKeyStores() {
 		if other.Account == row.Account && other.ID == row.ID {
 			continue
@@ -222,14 +225,19 @@ func (s *Service) checkStore(ctx context.Context, c *Call, row *fsm.KeyStore, by
 	return proxyFault(err, forStore)
 }
 
-// checkRoute checks that a private store names the endpoint service that the operator's route belongs to.
+// routeOf returns the operator's route to a store's proxy, nil if there is none.
+func (s *Service) routeOf(row *fsm.KeyStore) *xks.Route {
+	return s.cfg.ExternalStores.RouteOf(strings.TrimPrefix(row.External.Endpoint, "https://"))
+}
+
+// checkRoute checks that the store's account may use the operator's route, and that a private store names
+// the route's endpoint service. Another account's route is answered like none.
 func (s *Service) checkRoute(row *fsm.KeyStore) error {
-	x := row.External
-	if x.Service == "" {
-		return nil
-	}
-	r := s.cfg.ExternalStores.RouteOf(strings.TrimPrefix(x.Endpoint, "https://"))
-	if r == nil || r.Service != x.Service || r.Owner != x.ServiceOwner {
+	x, r := row.External, s.routeOf(row)
+	switch {
+	case x.Service == "" && !r.Admits(row.Account):
+		return fault.New(fault.XksProxyUriUnreachableException, "The XksProxyUriEndpoint cannot be reached from this account.")
+	case x.Service != "" && (r == nil || r.Service != x.Service || r.Owner != x.ServiceOwner || !r.Admits(row.Account)):
 		return fault.New(fault.XksProxyVpcEndpointServiceNotFoundException, "The Amazon VPC endpoint service %s is not found for this XksProxyUriEndpoint and owner.", x.Service)
 	}
 	return nil

@@ -57,6 +57,9 @@ func (s *Service) proxy(ctx context.Context, st *fsm.State, row *fsm.KeyStore) (
 
 // tryProxy returns a client that keeps no connections. by is a credential that is not in the row yet, nil for the row's.
 func (s *Service) tryProxy(ctx context.Context, st *fsm.State, row *fsm.KeyStore, by *XksCredential) (*xks.Proxy, error) {
+	if !s.routeOf(row).Admits(row.Account) { // the store was connected before the route named its accounts
+		return nil, fault.New(fault.KMSInvalidStateException, "The proxy of custom key store %s cannot be reached from this account.", row.ID)
+	}
 	x := row.External
 	var secret []byte
 	if by != nil {

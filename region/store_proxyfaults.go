@@ -123,6 +123,8 @@ func connectionError(err error) shape.ConnectionErrorCodeType {
 	switch f := fault.From(err); f.Code {
 	case fault.XksProxyVpcEndpointServiceNotFoundException:
 		return shape.ConnectionErrorXKSVPCEndpointServiceNotFound
+	case fault.XksProxyUriUnreachableException:
+		return shape.ConnectionErrorXKSProxyNotReachable
 	}
 	return shape.ConnectionErrorInternalError
 }

@@ -278,3 +278,39 @@ func TestRulesOfClusterStores(t *testing.T) {
 	s.Close()
 	l.is(only(s.login(l.moveStore(id, fsm.StoreConnected))), "not connected any more")
 }
+
+// TestRouteAdmitsItsAccounts: another account can neither take a route nor go on using it, and learns nothing of its stores.
+func TestRouteAdmitsItsAccounts(t *testing.T) {
+	l, s, ctx := newStillLab(t)
+	asked, some := errors.New("the proxy would be asked now"), shape.Some[string]
+	route := &xks.Route{Service: "p", Owner: "444455556666"}
+	s.cfg.ExternalStores = xks.NewClient(xks.Config{
+		Routes: map[string]*xks.Route{"p.invalid": route, "old.invalid": route},
+		Signer: func(string, []byte) (xks.Signer, error) { return nil, asked },
+	})
+	old := l.proxyStore("old", fsm.StoreConnected)
+	create := func(name string, private bool) error {
+		c := l.call()
+		c.Operation = "CreateCustomKeyStore"
+		in := &CreateCustomKeyStoreInput{
+			Name: name, Connectivity: shape.Some(shape.XksProxyConnectivityPublicEndpoint), Endpoint: some("https://P.invalid"),
+			Path: some(xks.PathSuffix), Credential: &XksCredential{aSecret(), aSecret()},
+		}
+		if private {
+			in.Connectivity, in.Service, in.ServiceOwner = shape.Some(shape.XksProxyConnectivityVPCEndpointService), some("p"), some(route.Owner)
+		}
+		return only(s.CreateCustomKeyStore(ctx, c, in))
+	}
+	refused := func() {
+		route.Accounts = &[]string{route.Owner}
+		l.is(create("second", true), fault.XksProxyVpcEndpointServiceNotFoundException)
+		l.is(create("second", false), fault.XksProxyUriUnreachableException)
+	}
+	refused()
+	l.is(only(s.proxy(ctx, l.State(), old)), fault.KMSInvalidStateException)
+	l.same(connectionError(s.askStore(ctx, l.State(), old, "ConnectCustomKeyStore")), shape.ConnectionErrorXKSProxyNotReachable)
+	route.Accounts = &[]string{route.Owner, labAccount}
+	l.is(only(s.proxy(ctx, l.State(), old)), asked)
+	l.is(create("first", true), nil)
+	refused() // not "in use"
+}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -20,6 +21,13 @@ type Route struct {
 	Certificate *tls.Certificate
 	// Service and Owner make the route the endpoint service of that name and account.
 	Service, Owner string
+	// Accounts are those whose key stores may use the route, nil for all. The pointer keeps Route comparable.
+	Accounts *[]string
+}
+
+// Admits reports whether an account's key stores may use the route. Without a route there is no restriction.
+func (r *Route) Admits(account string) bool {
+	return r == nil || r.Accounts == nil || slices.Contains(*r.Accounts, account)
 }
 
 // reserved are networks whose addresses look global but lead nowhere on the internet, or back inside.

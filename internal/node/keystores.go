@@ -45,7 +45,7 @@ func (n *Node) openExternalStores() (*xks.Client, error) {
 }
 
 func openRoute(c *config.Route) (*xks.Route, error) {
-	r := &xks.Route{Address: c.Address, Service: c.ServiceName, Owner: c.ServiceOwner}
+	r := &xks.Route{Address: c.Address, Service: c.ServiceName, Owner: c.ServiceOwner, Accounts: c.Accounts}
 	var err error
 	if c.CAFile != "" {
 		if r.Roots, err = certificatePool(c.CAFile); err != nil {

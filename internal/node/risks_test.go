@@ -64,13 +64,14 @@ func TestRisksOfOneNode(t *testing.T) {
 		change func(*config.File)
 		want   []string
 	}{
-		"default": {
-			func(*config.File) {},
-			[]string{"no_recovery_key", "no_recent_backup", "backup_not_shipped", "too_few_voters", "pin_beside_token", "plain_http"},
+		"unprepared": {
+			func(f *config.File) { f.Routes = []config.Route{{Host: "xks.invalid"}} },
+			[]string{"no_recovery_key", "no_recent_backup", "backup_not_shipped", "too_few_voters", "pin_beside_token", "plain_http", "open_route"},
 		},
 		"remedied": {func(f *config.File) {
 			f.HSM.PINFile, f.HSM.PINEnv = "", "TRENT_TEST_PIN"
 			f.Listeners[0].TLSBefore = true
+			f.Routes = []config.Route{{Host: "xks.invalid", Accounts: &[]string{f.Account}}}
 			f.Backup = &config.Backup{Interval: time.Hour, Directory: t.TempDir(), Keep: 1, Command: []string{"true"}}
 		}, []string{"no_recovery_key", "too_few_voters"}},
 	} {

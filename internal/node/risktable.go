@@ -33,6 +33,8 @@ var riskTable = []risk{
 		"Seal the node with its TPM ('trent operator seal change'), or keep a copy of the PIN elsewhere and supply it from another file system."},
 	{"plain_http", ofNode, (*Node).plainHTTP,
 		"Remove plain_http from the listener, or set tls_terminated if TLS ends at a load balancer."},
+	{"open_route", ofNode, (*Node).openRoutes,
+		"Set accounts in the route block to those that may use it, on every node."},
 	{"certificate_expiring", ofNode, (*Node).expiringCertificates,
 		"Replace a listener's certificate files; no restart is needed. Trent renews its own: the node's log says why it could not."},
 }
@@ -104,6 +106,16 @@ func (n *Node) plainHTTP() string {
 		}
 	}
 	return listOf("Listeners that carry plaintexts and data keys without TLS", names)
+}
+
+func (n *Node) openRoutes() string {
+	var hosts []string
+	for _, r := range n.cfg.Routes {
+		if r.Accounts == nil {
+			hosts = append(hosts, r.Host)
+		}
+	}
+	return listOf("Routes that any account can use, and take from their owner", hosts)
 }
 
 func (n *Node) expiringCertificates() string {

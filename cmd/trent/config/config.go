@@ -124,6 +124,8 @@ type Route struct {
 	// ServiceName and ServiceOwner make the route a VPC endpoint service.
 	ServiceName  string `hcl:"service_name,optional"`
 	ServiceOwner string `hcl:"service_owner,optional"`
+	// Accounts are those whose key stores may use the route, nil for all.
+	Accounts *[]string `hcl:"accounts,optional"`
 }
 
 // Audit configures the audit log.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/trentkms/trent/region/arn"
@@ -42,6 +43,8 @@ func (r *Route) complete(base string) error {
 		return errors.New("service_name and service_owner (the account) go together")
 	case r.ServiceOwner != "" && !arn.ValidAccount(r.ServiceOwner):
 		return fmt.Errorf("service_owner %q is not 12 digits", r.ServiceOwner)
+	case r.Accounts != nil && (len(*r.Accounts) == 0 || slices.ContainsFunc(*r.Accounts, func(a string) bool { return !arn.ValidAccount(a) })):
+		return fmt.Errorf("accounts is %q; it lists at least one account that may use the route, each as 12 digits in quotation marks", *r.Accounts)
 	}
 	for _, path := range []*string{&r.CAFile, &r.CertFile, &r.KeyFile} {
 		resolve(base, path)
