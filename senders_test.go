@@ -52,6 +52,9 @@ var senders = map[[2]string]cells{
 	{"decide", "any other federated region"}: {
 		{"region/multiregion/senders_test.go TestWhoHasNoReplica"}, {"region/multiregion/senders_test.go TestWhoHasNoReplica"},
 	},
+	{"forwarded request", "any federated region, if both have `one_endpoint`"}: {
+		{"api/forwardshares_test.go TestForwardedRequestHasNoEndpoint"}, {"api/tworegions_test.go TestPassingOn"},
+	},
 	{"hello", "any federated region"}: {
 		{"region/federation/federate_test.go descriptionsAreRefused", "fsm/mrk_return_test.go TestForgottenLifeStaysAway"}, {"region/federation/federate_test.go forgetRegion"},
 	},

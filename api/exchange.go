@@ -35,6 +35,7 @@ func (x *exchange) client() pipeline.Client {
 	return pipeline.Client{
 		Addr: r.RemoteAddr, Host: r.Host, UserAgent: firstOf(r.Header, "User-Agent"), Referer: firstOf(r.Header, "Referer"),
 		TLS: r.TLS, Secure: via.Secure, VpceID: via.VpceID, VpcID: via.VpcID, Policy: via.policy.Load(),
+		Foreign: via.from != "",
 	}
 }
 

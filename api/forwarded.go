@@ -109,6 +109,11 @@ func (x *queryExchange) forward(ctx context.Context, r *pipeline.Request, home *
 			return err
 		}
 	}
+	release, err := x.srv.forwarding.take(home.Name, sender{account: r.Call.Caller.Account})
+	if err != nil {
+		return err
+	}
+	defer release()
 	b, err := json.Marshal(x.forwarded(r))
 	if err != nil {
 		return fault.Internal(err)

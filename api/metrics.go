@@ -9,10 +9,11 @@ import (
 
 // Metrics are the collectors of requests and request quotas.
 type Metrics struct {
-	requests *pipeline.Metrics
-	quota    *prometheus.CounterVec
-	limits   *prometheus.GaugeVec
-	stores   *prometheus.CounterVec // refused for the quota of a custom key store
+	requests   *pipeline.Metrics
+	quota      *prometheus.CounterVec
+	limits     *prometheus.GaugeVec
+	stores     *prometheus.CounterVec // refused for the quota of a custom key store
+	forwarding *prometheus.CounterVec
 }
 
 // NewMetrics makes the collectors; Register hands them to a registry.
@@ -33,13 +34,17 @@ func NewMetrics() *Metrics {
 			Name: "trent_kms_key_store_throttled_total",
 			Help: "Calls that were refused for the request quota of their custom key store, not by its proxy (ExternalKeyStoreThrottle).",
 		}, []string{"custom_key_store_id", "kms_operation", "key_spec"}),
+		forwarding: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "trent_forwarding_refused_total",
+			Help: "Requests for another region that found no slot, by that region and account (empty if unverified).",
+		}, []string{"peer", "account"}),
 	}
 }
 
 // Register adds the collectors to a registry.
 func (m *Metrics) Register(r prometheus.Registerer) {
 	m.requests.Register(r)
-	r.MustRegister(m.quota, m.limits, m.stores)
+	r.MustRegister(m.quota, m.limits, m.stores, m.forwarding)
 }
 
 // counted counts a request against a quota.

@@ -40,11 +40,14 @@ type passedAnswer struct {
 	Body   []byte      `json:"body"`
 }
 
-// maxPassing bounds the requests that wait for other regions: anyone who can reach the node can send such requests, and an unresponsive
-// region must not use up the places of local requests.
-const maxPassing = 128
-
-var errPassing = errors.New("too many requests wait for other regions")
+// sender returns who a request for another region counts against. Only that region decides whether the
+// signature counts; here it proves an account if the two regions share identities.
+func (x *exchange) sender(ctx context.Context, r *pipeline.Request) sender {
+	if account := x.srv.authn.Account(ctx, &x.sig, x.bodyHash); account != "" {
+		return sender{account: account}
+	}
+	return unverified(r.Client.IP())
+}
 
 // passOn lets another region serve the request, if it is signed for one.
 func (x *exchange) passOn(ctx context.Context, r *pipeline.Request) error {
@@ -52,10 +55,11 @@ func (x *exchange) passOn(ctx context.Context, r *pipeline.Request) error {
 	if to == "" {
 		return nil
 	}
-	defer x.srv.passing.Add(-1)
-	if x.srv.passing.Add(1) > min(maxPassing, x.srv.maxInFlight/2) {
-		return fault.Unavailable(errPassing)
+	release, err := x.srv.forwarding.take(to, x.sender(ctx, r))
+	if err != nil {
+		return err
 	}
+	defer release()
 	b, err := json.Marshal(x.forwarded(r))
 	if err != nil {
 		return fault.Internal(err)

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/gorilla/mux"
@@ -79,10 +78,9 @@ type Server struct {
 	meter     *throttle.Meter // nil without quotas
 	throttled throttle.Sampler
 
-	decisions   decisions // for other regions
-	passes      bool      // Config.PassOn
-	passing     atomic.Int64
-	maxInFlight int64
+	decisions  decisions // for other regions
+	passes     bool      // Config.PassOn
+	forwarding *forwardSlots
 }
 
 // NewServer makes the server of a node.
@@ -103,7 +101,8 @@ func NewServer(cfg Config) *Server {
 		service: cfg.Service, log: cfg.Logger, metrics: cfg.Metrics, authn: authn.New(cfg.Service, cfg.Logger),
 		ops: newTable(slices.Concat(Operations(), Additions())), unsupported: make(map[string]bool),
 		queryAPIs: []*query.API{iam.API(), sts.API()}, operator: cfg.Operator,
-		quotas: cfg.Quotas, passes: cfg.PassOn, maxInFlight: int64(cfg.MaxInFlight),
+		quotas: cfg.Quotas, passes: cfg.PassOn,
+		forwarding: &forwardSlots{max: min(maxForwarded, max(cfg.MaxInFlight/2, 1)), refused: cfg.Metrics.forwarding},
 	}
 	s.pipeline = pipeline.New(pipeline.Config{
 		Service: cfg.Service, Audit: cfg.Audit, Logger: cfg.Logger, Metrics: cfg.Metrics.requests,

@@ -64,6 +64,20 @@ func (a *Authenticator) Signer(ctx context.Context, c *region.Call, sig *sigv4.R
 	return caller, nil
 }
 
+// Account returns the account that has signed a request for another region, "" if this region cannot
+// tell. It allows nothing, and does not count as a use of the credentials.
+func (a *Authenticator) Account(ctx context.Context, sig *sigv4.Request, bodyHash [sha256.Size]byte) string {
+	now, scope := a.service.Now(), sig.Scope()
+	if sig.Check(now, scope.Region, scope.Service) != nil {
+		return ""
+	}
+	caller, err := a.authenticate(ctx, a.service.State(), sig, bodyHash, now)
+	if err != nil {
+		return ""
+	}
+	return caller.Account
+}
+
 // Operator is Signer for a service that named operators may call too. They belong to the region, so the age
 // of the region's identities does not matter.
 func (a *Authenticator) Operator(ctx context.Context, c *region.Call, sig *sigv4.Request, bodyHash [sha256.Size]byte, service string) (*region.Caller, error) {

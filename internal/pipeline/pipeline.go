@@ -168,9 +168,10 @@ func (r *Request) readState(ctx context.Context) error {
 	if err != nil {
 		return fault.Unavailable(fmt.Errorf("%w: %w", ErrNoState, errors.Unwrap(err)))
 	}
+	vpce, vpc := r.Client.endpoint()
 	r.Call = region.Call{
 		Operation: r.Name, State: st, Now: service.Now(), RequestID: r.ID, EventID: r.event,
-		SourceVpc: r.Client.VpcID, SourceVpce: r.Client.VpceID, Edge: (*edge)(r), Gate: r.lock, Work: &r.work,
+		SourceVpc: vpc, SourceVpce: vpce, Edge: (*edge)(r), Gate: r.lock, Work: &r.work,
 		Targets: r.room.targets[:0], Decisions: r.room.decisions[:0], Resources: r.room.resources[:0],
 	}
 	return nil

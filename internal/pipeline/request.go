@@ -119,6 +119,8 @@ type Client struct {
 	Secure bool
 	// VpceID and VpcID name the private endpoint, "" for a public listener.
 	VpceID, VpcID string
+	// Foreign says that the listener belongs to another region, which has forwarded the request.
+	Foreign bool
 	// Policy is the endpoint policy, nil for none.
 	Policy *policy.Policy
 	// RequestID is set if another region has received the request and given it one.
@@ -138,21 +140,31 @@ func (c *Client) IP() string {
 	return c.Addr
 }
 
+// endpoint returns the private endpoint and network that conditions see. Every operator chooses these
+// ids freely, so those of another region mean nothing here; only the audit record shows them.
+func (c *Client) endpoint() (vpce, vpc string) {
+	if c.Foreign {
+		return "", ""
+	}
+	return c.VpceID, c.VpcID
+}
+
 // Lookup implements policy.Context for the condition keys about the connection.
 func (c *Client) Lookup(k *policy.Key) policy.Values {
+	vpce, vpc := c.endpoint()
 	switch k.ID {
 	case policy.KeySourceIP:
 		if c.VpceID == "" {
 			return policy.NonEmpty(c.IP())
 		}
 	case policy.KeyVpcSourceIP:
-		if c.VpceID != "" {
+		if vpce != "" {
 			return policy.NonEmpty(c.IP())
 		}
 	case policy.KeySourceVpce:
-		return policy.NonEmpty(c.VpceID)
+		return policy.NonEmpty(vpce)
 	case policy.KeySourceVpc:
-		return policy.NonEmpty(c.VpcID)
+		return policy.NonEmpty(vpc)
 	case policy.KeySecureTransport:
 		return policy.Flag(c.TLS != nil || c.Secure)
 	case policy.KeyUserAgent:
