@@ -41,11 +41,28 @@ func (s *Service) RequireConfirmations(ctx context.Context, required bool) error
 
 // HoldAct makes an act wait for a second operator. Its error tells the first operator so.
 func (s *Service) HoldAct(ctx context.Context, st *fsm.State, action, method, path string, body []byte) error {
+	by := asker(ctx).By
+	if byPolicy(by) {
+		// The state knows only the total, so these are counted and stored one at a time, whether or not the
+		// client waits. Other nodes can add one each.
+		s.holding.Lock()
+		defer s.holding.Unlock()
+		var err error
+		if st, err = s.View(ctx); err != nil {
+			return err
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		defer cancel()
+	}
+	if err := s.checkWaitingShare(st, by); err != nil {
+		return err
+	}
 	var random [8]byte
 	if err := s.cfg.HSM.Random(ctx, random[:]); err != nil {
 		return err
 	}
-	act := fsm.ActRequest{ID: fmt.Sprintf("act-%x", random), Method: method, Path: path, Body: body, Action: action, RequestedBy: asker(ctx).By}
+	act := fsm.ActRequest{ID: fmt.Sprintf("act-%x", random), Method: method, Path: path, Body: body, Action: action, RequestedBy: by}
 	if err := s.ProposeOperator(ctx, st, &fsm.PutPendingAct{Act: act}, s.confirmationEvent(ctx, "RequestConfirmation", actNotes(&act)...)); err != nil {
 		return err
 	}
@@ -60,6 +77,13 @@ func (s *Service) WaitingActs(ctx context.Context) ([]WaitingAct, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.waitingActs(st), nil
+}
+
+// CountWaitingActs is how many wait, as far as this node knows.
+func (s *Service) CountWaitingActs() int { return len(s.waitingActs(s.State())) }
+
+func (s *Service) waitingActs(st *fsm.State) []WaitingAct {
 	all := []WaitingAct{}
 	for a := range st.PendingActs() {
 		r, at := &a.Request, Millis(a.RequestedAt)
@@ -67,7 +91,7 @@ func (s *Service) WaitingActs(ctx context.Context) ([]WaitingAct, error) {
 			all = append(all, WaitingAct{r.ID, r.Action, r.Path, string(r.Body), r.RequestedBy, at, until, a.ConfirmedBy})
 		}
 	}
-	return all, nil
+	return all
 }
 
 // ConfirmAct confirms an act on behalf of the calling named operator, and returns the request to perform now.
@@ -82,6 +106,10 @@ func (s *Service) ConfirmAct(ctx context.Context, id string) (*fsm.ActRequest, e
 	}
 	if st.OperatorKey(who.AccessKeyID) == nil || a.Request.RequestedBy == who.By {
 		return nil, ErrSecond
+	}
+	if s.requesterGone(st, a) {
+		return nil, errkind.Conflict.New("%s was removed, or has lost the access key of that time, after making the request: "+
+			"withdraw it, and request it again if it is still wanted", a.Request.RequestedBy)
 	}
 	notes := append(actNotes(&a.Request), Note{"confirmedBy", who.By})
 	err = s.ProposeOperator(ctx, st, &fsm.ConfirmPendingAct{ID: id, AccessKeyID: who.AccessKeyID, By: who.By}, s.confirmationEvent(ctx, "ConfirmAct", notes...))

@@ -1,6 +1,7 @@
 package region
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -11,7 +12,7 @@ import (
 // OperatorEvent is something that an operator did to the region, for the audit.
 type OperatorEvent struct {
 	Name    string // RotateDomainKey, RestoreSnapshot, …
-	Account string // whose log it is in: the region's first account
+	Account string // whose log it is in: the region's first account if empty
 	At      time.Time
 	Details []Note
 	// Internal says that the region did it by itself, because of another region.
@@ -24,7 +25,7 @@ type OperatorEvent struct {
 
 // ProposeOperator proposes what an operator does, with its audit record.
 func (s *Service) ProposeOperator(ctx context.Context, st *fsm.State, body fsm.Body, ev OperatorEvent) error {
-	ev.Account = s.OperatorAccount(st)
+	ev.Account = cmp.Or(ev.Account, s.OperatorAccount(st))
 	if err := s.cfg.HSM.Random(ctx, ev.Command[:]); err != nil {
 		return err
 	}

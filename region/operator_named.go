@@ -102,6 +102,7 @@ func (s *Service) RemoveOperator(ctx context.Context, name, accessKeyID string) 
 			return err
 		}
 	}
+	s.withdrawOrphans(ctx)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/trentkms/trent/cluster"
@@ -84,6 +85,7 @@ type Service struct {
 	proxies        proxies
 	logins         logins
 	servedPolicies servedPolicies
+	holding        sync.Mutex // see HoldAct
 	// storesChanged wakes the leader's work on key stores.
 	storesChanged notify.Signal
 	// purposeKeys are keys that belong to a version of the domain key, tokenKeys those of single session tokens.

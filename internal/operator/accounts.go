@@ -31,6 +31,11 @@ var (
 			}
 			return &ClientCredentials{c.AccessKeyID, string(c.SecretAccessKey.Bytes()), c.SessionToken, c.Expiration}, nil
 		})
+	// It gives the account's administrators a key that its policy kept from them.
+	ResetKeyPolicy = row("POST /v1/key-policy/reset", "ResetKeyPolicy", Named, "operator reset-key-policy",
+		func(ctx context.Context, b *Backend, in ResetKeyPolicyRequest) (*region.PolicyReset, error) {
+			return b.Service.ResetKeyPolicy(ctx, in.Key, in.DryRun)
+		}).irreversibleIf(func(in ResetKeyPolicyRequest) bool { return !in.DryRun })
 
 	ListGuardrails = row("GET /v1/guardrails/{account}", "ListGuardrails", Policy, "operator guardrail list",
 		func(ctx context.Context, b *Backend, in ByAccount) ([]region.Guardrail, error) {
@@ -108,6 +113,12 @@ type ClientCredentials struct {
 	SecretAccessKey string    `json:"secretAccessKey"`
 	SessionToken    string    `json:"sessionToken"`
 	Expiration      time.Time `json:"expiration"`
+}
+
+// ResetKeyPolicyRequest is the request of ResetKeyPolicy.
+type ResetKeyPolicyRequest struct {
+	Key    string `json:"key"` // an ARN, or a key id of the operator's account
+	DryRun bool   `json:"dryRun,omitempty"`
 }
 
 // ByAccount is a request about an account.

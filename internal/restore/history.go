@@ -253,8 +253,8 @@ var operatorEvents = map[effect][]string{
 		"AdoptHomeRegion", "BlockServedStore", "DeleteGuardrail", "DeleteRootAccessKey", "DeleteServedCredential",
 		"DeleteServedKey", "DeleteServedStore", "DeleteService", "DropDomainKeys", "ForgetRegion", "PutGuardrail",
 		"PutServedKey", "PutServedPolicy", "RegisterRecoveryKey", "ReleaseHomeRegion", "RemoveOperator",
-		"RemoveRecoveryKey", "RequireConfirmations", "RotateDomainKey", "SetQuota", "ShareIdentities", "TrustRegion",
-		"UnfederateRegion", "WithdrawAct", "WithdrawFederationToken",
+		"RemoveRecoveryKey", "RequireConfirmations", "ResetKeyPolicy", "RotateDomainKey", "SetQuota", "ShareIdentities",
+		"TrustRegion", "UnfederateRegion", "WithdrawAct", "WithdrawFederationToken",
 	},
 	lost: {
 		"AddOperator", "BeginIncarnation", "ConfirmRegion", "CreateAccount", "CreateFederationToken",

@@ -18,8 +18,8 @@ func confirmationsCommand() *cobra.Command {
 	cmd := cli.Group("confirmations", "Acts that cannot be undone and wait for a second operator",
 		confirmationsRequireCommand(), confirmationsListCommand(), confirmationsConfirmCommand(), confirmationsWithdrawCommand(), confirmationsRestoreCommand())
 	cmd.Long = cmd.Short + ": destroying versions of the domain key,\n" +
-		"registering a recovery key, forgetting a region, a restore that may revive deletions, and the end of\n" +
-		"this rule. A request for one returns an id; it is carried out when another named operator confirms that id within seven days."
+		"registering a recovery key, forgetting a region, resetting a key policy, a restore that may revive deletions,\n" +
+		"and the end of this rule. A request for one returns an id;\nit is carried out when another named operator confirms that id within seven days."
 	return cmd
 }
 

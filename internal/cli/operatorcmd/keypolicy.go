@@ -1,0 +1,41 @@
+package operatorcmd
+
+import (
+	"cmp"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/region"
+)
+
+func resetKeyPolicyCommand() *cobra.Command {
+	var dryRun bool
+	cmd := admin.Command(&cobra.Command{
+		Use: "reset-key-policy KEY-ARN", Short: "Give a key the default policy again, if its account has locked itself out",
+		Long: "Give a key the default policy again, which lets the IAM policies of its account decide. Whoever only the present\n" +
+			"policy names loses access; grants stay. It takes the admin socket or a named operator, and falls under the\n" +
+			"two-person rule. The account sees it in its audit log, with the previous policy.",
+		Example: "  trent operator reset-key-policy arn:aws:kms:eu-central-1:444455556666:key/1234abcd-12ab-34cd-56ef-1234567890ab --dry-run",
+		Args:    cli.Arguments(cobra.ExactArgs(1)),
+	}, operator.ResetKeyPolicy, func(args []string) operator.ResetKeyPolicyRequest {
+		return operator.ResetKeyPolicyRequest{Key: args[0], DryRun: dryRun}
+	}, func(w io.Writer, r *region.PolicyReset) error {
+		text := "%s has the default policy again. Its policy was:\n\n"
+		if r.DryRun {
+			text = "%s would get the default policy. Nothing was done. Its policy is:\n\n"
+		}
+		err := terminal.Say(w, text, r.KeyARN)
+		for line := range strings.Lines(r.Previous) {
+			err = cmp.Or(err, terminal.Say(w, "%s\n", strings.TrimRight(strings.ReplaceAll(line, "\t", "  "), "\r\n")))
+		}
+		return err
+	})
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the present policy and do nothing")
+	return cmd
+}
