@@ -24,6 +24,10 @@ type Options struct {
 	// SyncSink makes the records of all entries up to index durable. It is called before a snapshot is completed, since
 	// raft may then drop these entries. An error fails the snapshot. Nil = nothing to do.
 	SyncSink func(index uint64) error
+	// OnApply receives each entry that was applied, with the index of the state that it was applied to, before that
+	// change can be read. It is called on raft's apply goroutine and must not block; entry is valid only during the
+	// call. After a restart it meets entries again, like Sink. Nil = nothing to do.
+	OnApply func(after uint64, entry *raft.Log)
 	// OnEvent receives what caches must drop, in log order, after the change was published and before its proposer is
 	// answered. It is called on raft's apply goroutine, must not block, and may call only State. Nil = events are
 	// dropped.
@@ -70,6 +74,15 @@ func New(o Options) (*FSM, error) {
 	return f, nil
 }
 
+// Resume is New for an FSM that goes on from a state that ReadSnapshot returned. No other FSM may do so.
+func Resume(s *State, o Options) (*FSM, error) {
+	f, err := New(o)
+	if err == nil {
+		f.state.Store(s)
+	}
+	return f, err
+}
+
 func emptyState() *State {
 	return &State{
 		view:    view{newTables()},
@@ -113,6 +126,7 @@ func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
 	}
 	d := newDraft(f.interner, f.State())
 	for i, entry := range entries {
+		after := d.index
 		response, err := f.applyEntry(d, entry)
 		if err != nil {
 			f.publish(d.commit(), d.events)
@@ -121,6 +135,9 @@ func (f *FSM) ApplyBatch(entries []*raft.Log) []any {
 			return responses
 		}
 		responses[i] = response
+		if f.options.OnApply != nil {
+			f.options.OnApply(after, entry)
+		}
 	}
 	f.publish(d.commit(), d.events)
 	return responses

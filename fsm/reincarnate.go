@@ -30,6 +30,9 @@ type MaterialRef struct {
 // incarnationBits is how many bits of an index count entries within one incarnation.
 const incarnationBits = 32
 
+// IncarnationOf returns the part of an index that all entries of one cluster share. A later cluster has a higher one.
+func IncarnationOf(index uint64) uint64 { return index >> incarnationBits }
+
 // Reincarnate makes the state that a new cluster begins with. Keys, identities and all that clients see stay as they are, but
 // for what was deleted since. The nodes of the old cluster are gone, with their join tokens and certificate authorities; domain
 // keys stay wrapped for recovery keys only. Its index is above every index of the old cluster, known or not, since indexes of

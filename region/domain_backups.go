@@ -29,20 +29,26 @@ func (s *Service) Backup(ctx context.Context, w io.Writer, program string) (*bac
 	if d == nil {
 		return nil, errors.New("the region is not initialized")
 	}
-	h := backupHeader(st)
+	h := BackupHeader(st)
 	h.CreatedAt, h.Program = s.Now().UnixMilli(), program
+	return h, s.SealBackup(ctx, w, h, d, func(w io.Writer) error { return fsm.WriteSnapshot(w, st) })
+}
+
+// SealBackup writes a snapshot or a segment, encrypted under a new file key that is sealed under d.
+func (s *Service) SealBackup(ctx context.Context, w io.Writer, h *backup.Header, d *fsm.DomainKey, body func(io.Writer) error) error {
 	key := make([]byte, backup.KeySize)
 	defer clear(key)
 	if err := s.cfg.HSM.Random(ctx, key); err != nil {
-		return nil, err
+		return err
 	}
 	seal := func(binding, key []byte) ([]byte, error) {
 		return envelope.SealSecret(ctx, s.DomainPRF(d), backupBinding(binding), key)
 	}
-	return h, backup.Write(w, h, key, seal, func(w io.Writer) error { return fsm.WriteSnapshot(w, st) })
+	return backup.Write(w, h, key, seal, body)
 }
 
-func backupHeader(st *fsm.State) *backup.Header {
+// BackupHeader returns the header of a snapshot of an initialized region's state.
+func BackupHeader(st *fsm.State) *backup.Header {
 	r := st.Region()
 	h := &backup.Header{
 		Region: r.Name, Partition: r.Partition, ClusterID: r.ClusterID, Index: st.Index(), RegionTime: st.Now(), SealedUnder: st.ActiveDomainKey().Version,
@@ -83,20 +89,29 @@ func OpenBackupKey(ctx context.Context, module hsm.Module, id string, binding, s
 func OpenBackupOffline(ctx context.Context, f *backup.File, key *recovery.Key) ([]byte, error) {
 	for i := range f.Header.DomainKeys {
 		if d := &f.Header.DomainKeys[i]; d.Version == f.Header.SealedUnder {
-			domain, err := openDomain(key, d)
+			domain, err := OpenBackupDomain(key, d)
 			if err != nil {
 				return nil, err
 			}
 			defer domain.Wipe()
-			binding, sealed := f.SealedKey()
-			return envelope.OpenSecret(ctx, domain.PRF, backupBinding(binding), sealed)
+			return OpenBackupWith(ctx, domain, f)
 		}
 	}
 	return nil, fmt.Errorf("%w: it does not name the domain key version that it is sealed under", backup.ErrFile)
 }
 
-// openDomain opens a domain key version with a recovery key.
-func openDomain(key *recovery.Key, d *backup.DomainKey) (*recovery.Domain, error) {
+// OpenBackupWith opens a file key with the domain key version that it is sealed under. The caller wipes it.
+func OpenBackupWith(ctx context.Context, domain *recovery.Domain, f *backup.File) ([]byte, error) {
+	binding, sealed := f.SealedKey()
+	key, err := envelope.OpenSecret(ctx, domain.PRF, backupBinding(binding), sealed)
+	if errors.Is(err, envelope.ErrInvalid) {
+		err = fmt.Errorf("the file key does not open: the header was changed, or the file is another region's (%w)", err)
+	}
+	return key, err
+}
+
+// OpenBackupDomain opens a domain key version with a recovery key. The caller wipes it.
+func OpenBackupDomain(key *recovery.Key, d *backup.DomainKey) (*recovery.Domain, error) {
 	spki, err := key.Public()
 	if err != nil {
 		return nil, err
@@ -137,7 +152,7 @@ func TakeDomains(ctx context.Context, module hsm.Module, h *backup.Header, key *
 
 // TakeDomainsOf is TakeDomains for a state that is at hand.
 func TakeDomainsOf(ctx context.Context, module hsm.Module, st *fsm.State, key *recovery.Key) error {
-	return TakeDomains(ctx, module, backupHeader(st), key)
+	return TakeDomains(ctx, module, BackupHeader(st), key)
 }
 
 func takeDomain(ctx context.Context, module hsm.Module, d *backup.DomainKey, key *recovery.Key) error {
@@ -159,7 +174,7 @@ func takeDomain(ctx context.Context, module hsm.Module, d *backup.DomainKey, key
 	if key == nil {
 		return fmt.Errorf("the HSM does not hold domain key %s, and the snapshot holds none wrapped for it: give the recovery key, or use an HSM of the region", d.ID)
 	}
-	domain, err := openDomain(key, d)
+	domain, err := OpenBackupDomain(key, d)
 	if err != nil {
 		return err
 	}

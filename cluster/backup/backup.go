@@ -55,6 +55,23 @@ type Header struct {
 	// SealedUnder is the domain key version that the file key is sealed under.
 	SealedUnder uint32      `cbor:"8,keyasint"`
 	DomainKeys  []DomainKey `cbor:"9,keyasint"`
+	// Segment is set in a segment of continuous backup. Such a file holds the log entries up to Index
+	// instead of a state, and has no DomainKeys.
+	Segment *Segment `cbor:"10,keyasint,omitempty"`
+}
+
+// Segment is the place of a segment in its chain and in the log. Times are milliseconds since the Unix epoch.
+type Segment struct {
+	Chain  string `cbor:"1,keyasint"`
+	Number uint64 `cbor:"2,keyasint"` // from 1
+	// Previous is the SHA-256 of the chain's previous file, empty in the first.
+	Previous []byte `cbor:"3,keyasint,omitempty"`
+	// After is the index of the state that the first entry applies to. A heartbeat has no entries.
+	After uint64 `cbor:"4,keyasint"`
+	// Covers is a time before which no change after Index was acknowledged, 0 if the node could not tell.
+	Covers int64 `cbor:"5,keyasint,omitempty"`
+	// Oldest is when the first entry was written.
+	Oldest int64 `cbor:"6,keyasint,omitempty"`
 }
 
 // DomainKey is one domain key version that the state needs.

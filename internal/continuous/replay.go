@@ -1,0 +1,263 @@
+package continuous
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/trentkms/trent/cluster/backup"
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/region"
+)
+
+// OpenFunc returns the key of a file that is sealed under a domain key version.
+type OpenFunc func(d *backup.DomainKey, f *backup.File) ([]byte, error)
+
+// Record is an audit record of the change at an index.
+type Record struct {
+	Index uint64
+	JSON  []byte
+}
+
+// Replayed is the result of a replay.
+type Replayed struct {
+	// State has the changes before until, Latest all that the segments lead to.
+	State, Latest *fsm.State
+	// Later are the audit records of the changes between the two.
+	Later []Record
+	// LastRecord is the index of the last change with an audit record, 0 if the segments have none.
+	LastRecord uint64
+	// DomainKeys are the versions that State needs, wrapped for everybody they ever were.
+	DomainKeys []backup.DomainKey
+	// Segments were read, and Entries of them are in State.
+	Segments, Entries int
+	// Covered is the time before which every acknowledged change is in Latest.
+	Covered time.Time
+	// Highest is the highest index in any segment of the region, read or not.
+	Highest uint64
+	// Notes name segments that are missing or were not used, where State does not need them.
+	Notes []string
+}
+
+type replay struct {
+	Replayed
+	until   time.Time
+	reached bool // State has stopped at until
+	open    OpenFunc
+	machine *fsm.FSM
+	domains map[uint32]backup.DomainKey
+	seen    map[uint64]seenEntry // by index
+	chains  map[string]link      // the last segment of each
+}
+
+type seenEntry struct {
+	fingerprint [sha256.Size]byte
+	in          *found
+}
+
+type link struct {
+	*found
+	digest []byte
+}
+
+// Replay applies the segments in dir to a snapshot's state, as a node would have, and contacts nobody.
+// With an until that is not zero, the result's State stops before the first change from that time on.
+func Replay(ctx context.Context, dir string, snapshot *backup.Header, st *fsm.State, until time.Time, open OpenFunc) (*Replayed, error) {
+	if !before(st.Now(), until) {
+		return nil, fmt.Errorf("the snapshot has changes up to %s; to stop at %s, restore an older one", stamp(time.UnixMilli(st.Now())), stamp(until))
+	}
+	r := &replay{
+		Replayed: Replayed{State: st, Latest: st, Covered: time.UnixMilli(st.Now()), Highest: st.Index()},
+		until:    until, open: open,
+		domains: map[uint32]backup.DomainKey{}, seen: map[uint64]seenEntry{}, chains: map[string]link{},
+	}
+	segments, err := r.list(dir, snapshot)
+	if err != nil {
+		return nil, err
+	}
+	// An entry that stops the machine is also the response to it.
+	if r.machine, err = fsm.Resume(st, fsm.Options{Sink: r.record, Fatal: func(error) {}}); err != nil {
+		return nil, err
+	}
+	r.learnDomains()
+	for i := range segments {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		f := &segments[i]
+		if f.header.Segment.After > r.Latest.Index() {
+			if err := r.hole(f); err != nil {
+				return nil, err
+			}
+			break
+		}
+		if err := r.segment(f, snapshot.Index); err != nil {
+			return nil, segmentError(f.path, err)
+		}
+	}
+	for d := range r.State.DomainKeys() {
+		r.DomainKeys = append(r.DomainKeys, r.domains[d.Version])
+	}
+	return &r.Replayed, nil
+}
+
+func (r *replay) note(format string, a ...any) { r.Notes = append(r.Notes, fmt.Sprintf(format, a...)) }
+
+// record keeps the audit records of a change; apply drops them again if the change is before until.
+func (r *replay) record(index uint64, lines []byte) error {
+	r.LastRecord = index
+	if !r.until.IsZero() {
+		for line := range bytes.SplitSeq(bytes.Clone(lines), []byte{'\n'}) {
+			r.Later = append(r.Later, Record{index, line})
+		}
+	}
+	return nil
+}
+
+// learnDomains notes the domain key versions of the latest state. A recovery key that was removed
+// still opens what was wrapped for it before.
+func (r *replay) learnDomains() {
+	for _, d := range region.BackupHeader(r.Latest).DomainKeys {
+		for _, w := range r.domains[d.Version].Wrapped {
+			if !slices.ContainsFunc(d.Wrapped, func(o backup.Wrapped) bool { return bytes.Equal(o.Public, w.Public) }) {
+				d.Wrapped = append(d.Wrapped, w)
+			}
+		}
+		r.domains[d.Version] = d
+	}
+}
+
+// missing names the segments of its chain that should come right before f, and is empty if none does.
+func (r *replay) missing(f *found) string {
+	s := f.header.Segment
+	first := uint64(1)
+	if last, ok := r.chains[s.Chain]; ok {
+		first = last.header.Segment.Number + 1
+	}
+	switch {
+	case first >= s.Number:
+		return ""
+	case first == s.Number-1:
+		return fmt.Sprintf("segment %s.%08d.*%s is missing", s.Chain, first, segmentSuffix)
+	case first == 1: // those before the snapshot are not looked for
+		return fmt.Sprintf("segment %s.%08d.*%s is missing, and maybe earlier ones", s.Chain, s.Number-1, segmentSuffix)
+	}
+	return fmt.Sprintf("segments %s.%08d.*%s to number %d are missing", s.Chain, first, segmentSuffix, s.Number-1)
+}
+
+// hole reports that no segment leads to f. That is an error unless until comes before it.
+func (r *replay) hole(f *found) error {
+	what := r.missing(f)
+	if what == "" {
+		what = "the snapshot that began chain " + f.header.Segment.Chain + " is needed, or the segments before that chain"
+	}
+	what = fmt.Sprintf("%s: no segment has the entries %d to %d, which come before %s", what, r.Latest.Index()+1, f.header.Segment.After, f.path)
+	limit := r.Covered.Add(time.Millisecond)
+	if r.until.IsZero() || !r.reached && r.until.After(limit) {
+		return fmt.Errorf("%s. Find it, restore a later snapshot, or give up all later changes with --until %s", what, stamp(limit))
+	}
+	r.note("%s. That segment and later ones were not read", what)
+	return nil
+}
+
+// segment checks a segment against those before it, and applies what is new in it.
+func (r *replay) segment(f *found, snapshot uint64) error {
+	s := f.header.Segment
+	d, known := r.domains[f.header.SealedUnder]
+	if !known && s.After < snapshot {
+		r.note("segment %s begins before the snapshot, under a domain key version that was destroyed; it was not read", f.path)
+		return nil
+	}
+	if !known {
+		return fmt.Errorf("it is altered or foreign: the region has no domain key version %d there", f.header.SealedUnder)
+	}
+	entries, digest, err := r.read(f, &d)
+	if err != nil {
+		return err
+	}
+	last, continues := r.chains[s.Chain]
+	switch {
+	case continues && last.header.Segment.Number >= s.Number && !bytes.Equal(last.digest, digest),
+		continues && last.header.Segment.Number == s.Number-1 && !bytes.Equal(last.digest, s.Previous):
+		return fmt.Errorf("it does not follow from %s: they are of two histories, as after a disk was put back", last.path)
+	case (continues || s.After > snapshot) && r.missing(f) != "":
+		r.note("%s; no change is lost by that", r.missing(f))
+	}
+	r.chains[s.Chain] = link{f, digest}
+	at := r.Latest.Index()
+	for i := range entries {
+		e := &entries[i]
+		now := seenEntry{e.fingerprint(), f}
+		was, ok := r.seen[e.Index]
+		if ok && was.fingerprint != now.fingerprint {
+			return fmt.Errorf("it disagrees with %s about entry %d", was.in.path, e.Index)
+		}
+		if !ok && e.Index > snapshot && e.After < at {
+			return fmt.Errorf("it disagrees with the snapshot or the segments before it about entry %d", e.Index)
+		}
+		r.seen[e.Index] = now
+	}
+	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.Index <= at })
+	if err := r.apply(entries, !before(f.header.RegionTime, r.until)); err != nil {
+		return err
+	}
+	r.learnDomains()
+	r.Segments++
+	r.Covered = time.UnixMilli(max(r.Covered.UnixMilli(), s.Covers, r.Latest.Now()))
+	return nil
+}
+
+// read decrypts a segment. It also returns the SHA-256 of the file.
+func (r *replay) read(f *found, d *backup.DomainKey) (entries []entry, digest []byte, err error) {
+	hash := sha256.New()
+	err = withFile(f.path, hash, func(file *backup.File) error {
+		if s := file.Header.Segment; s == nil || segmentName(&file.Header) != segmentName(&f.header) {
+			return errors.New("it has changed while it was read")
+		}
+		key, err := r.open(d, file)
+		if err != nil {
+			return err
+		}
+		defer clear(key)
+		from, err := file.Body(key)
+		if err != nil {
+			return err
+		}
+		body, err := io.ReadAll(from)
+		if err == nil {
+			entries, err = decodeEntries(body, &f.header)
+		}
+		return err
+	})
+	return entries, hash.Sum(nil), err
+}
+
+// apply applies entries. If until may fall among them, it looks at the state after each.
+func (r *replay) apply(entries []entry, crosses bool) error {
+	for len(entries) > 0 {
+		n := len(entries)
+		if crosses && !r.reached {
+			n = 1
+		}
+		batch := make([]*raft.Log, n)
+		for i, e := range entries[:n] {
+			batch[i] = &raft.Log{Index: e.Index, Type: e.Type, Data: e.Data}
+		}
+		if err, failed := r.machine.ApplyBatch(batch)[n-1].(error); failed {
+			return fmt.Errorf("it cannot be applied, maybe because a later version of Trent wrote it: %w", err)
+		}
+		r.Latest = r.machine.State()
+		if r.reached = r.reached || !before(r.Latest.Now(), r.until); !r.reached {
+			r.State, r.Entries, r.Later = r.Latest, r.Entries+n, nil
+		}
+		entries = entries[n:]
+	}
+	return nil
+}

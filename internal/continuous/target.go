@@ -1,0 +1,121 @@
+package continuous
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trentkms/trent/cluster/backup"
+	"github.com/trentkms/trent/fsm"
+)
+
+// filesIn lists the files with a suffix in and below a copy of the backup target.
+func filesIn(dir, suffix string) (paths []string, err error) {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() && strings.HasSuffix(name, suffix) {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", dir, err)
+	}
+	return paths, nil
+}
+
+// NewestSnapshot returns the region's newest snapshot in dir that has no change from until on. A zero
+// until is no limit.
+func NewestSnapshot(dir, region string, until time.Time) (string, error) {
+	paths, err := filesIn(dir, snapshotSuffix)
+	if err != nil {
+		return "", err
+	}
+	var (
+		newest string
+		index  uint64
+	)
+	for _, path := range paths {
+		h, err := readHeader(path, false)
+		if err != nil {
+			return "", fmt.Errorf("snapshot %s: %w; move it out of the directory to restore from the others", path, err)
+		}
+		if h.Region == region && h.Index > index && before(h.RegionTime, until) {
+			newest, index = path, h.Index
+		}
+	}
+	switch {
+	case newest != "":
+		return newest, nil
+	case until.IsZero():
+		return "", fmt.Errorf("%s has no snapshot of region %s", dir, region)
+	}
+	return "", fmt.Errorf("%s has no snapshot of region %s from before %s", dir, region, stamp(until))
+}
+
+func before(millis int64, until time.Time) bool {
+	return until.IsZero() || time.UnixMilli(millis).Before(until)
+}
+
+func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+// found is a segment in the target.
+type found struct {
+	path   string
+	header backup.Header
+}
+
+// segmentError names a segment that cannot be used. Once it is moved away, it counts as missing.
+func segmentError(path string, cause error) error {
+	return fmt.Errorf("segment %s: %w. Put a good copy in its place, or move it out of the directory to restore without it", path, cause)
+}
+
+// list returns the segments that do not end before the snapshot, in the order of their entries.
+func (r *replay) list(dir string, snapshot *backup.Header) (all []found, err error) {
+	paths, err := filesIn(dir, segmentSuffix)
+	if err != nil {
+		return nil, err
+	}
+	others := map[string]string{} // notes by cluster
+	for _, path := range paths {
+		h, err := readHeader(path, true)
+		if named, ok := lastIndexOf(path); err != nil && ok && named < snapshot.Index {
+			r.note("segment %s cannot be read (%v); by its name it is older than the snapshot", path, err)
+			continue
+		}
+		if err != nil {
+			return nil, segmentError(path, err)
+		}
+		incarnation := cmp.Compare(fsm.IncarnationOf(h.Index), fsm.IncarnationOf(snapshot.Index))
+		switch {
+		case filepath.Base(path) != segmentName(&h):
+			return nil, segmentError(path, fmt.Errorf("it was renamed or reordered: by its header it is %s", segmentName(&h)))
+		case h.Region != snapshot.Region || h.Partition != snapshot.Partition || h.ClusterID != snapshot.ClusterID && incarnation == 0:
+			return nil, segmentError(path, fmt.Errorf("it is foreign: of cluster %s of region %s, and the snapshot of cluster %s of %s",
+				h.ClusterID, h.Region, snapshot.ClusterID, snapshot.Region))
+		case h.ClusterID == snapshot.ClusterID:
+			if h.Index >= snapshot.Index {
+				all = append(all, found{path, h})
+			}
+		case incarnation < 0:
+			others[h.ClusterID] = fmt.Sprintf("the segments of the earlier cluster %s, such as %s, are not needed", h.ClusterID, path)
+		case r.until.IsZero():
+			return nil, fmt.Errorf("segment %s is foreign: the region went on as cluster %s after this snapshot. "+
+				"Restore a snapshot of that cluster, or give --until", path, h.ClusterID)
+		default:
+			others[h.ClusterID] = fmt.Sprintf("the segments of the later cluster %s, such as %s, were not read", h.ClusterID, path)
+		}
+		r.Highest = max(r.Highest, h.Index)
+	}
+	r.Notes = append(r.Notes, slices.Sorted(maps.Values(others))...)
+	slices.SortStableFunc(all, func(a, b found) int {
+		x, y := a.header.Segment, b.header.Segment
+		return cmp.Or(cmp.Compare(x.After, y.After), cmp.Compare(x.Number, y.Number))
+	})
+	return all, nil
+}
