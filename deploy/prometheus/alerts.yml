@@ -75,6 +75,26 @@ groups:
         annotations:
           summary: "The last good snapshot of the region is {{ $value | humanizeDuration }} old"
           runbook_url: docs/alerts.md#trentsnapshotold
+      - alert: TrentBackupBehind
+        expr: trent_backup_unshipped_age_seconds > 60
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has not shipped a change that is {{ $value | humanizeDuration }} old"
+          runbook_url: docs/alerts.md#trentbackupbehind
+      - alert: TrentBackupSilent
+        expr: time() - trent_backup_covered_timestamp_seconds > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} ships no segments, not even heartbeats"
+          runbook_url: docs/alerts.md#trentbackupsilent
+      - alert: TrentBackupGap
+        expr: increase(trent_backup_gaps_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The segments of {{ $labels.instance }} have a gap, and begin again with a snapshot"
+          runbook_url: docs/alerts.md#trentbackupgap
 
   - name: trent-keys
     rules:

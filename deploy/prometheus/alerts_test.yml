@@ -77,6 +77,9 @@ tests:
       - {series: 'trent_audit_free_bytes{instance="n1"}', values: '9000000000-4000000x120'}
       - {series: 'trent_certificate_expiry_timestamp_seconds{instance="n1",listener="api"}', values: '432000x120'}
       - {series: 'trent_snapshot_last_success_timestamp_seconds{instance="n1"}', values: '-200000x120'}
+      - {series: 'trent_backup_unshipped_age_seconds{instance="n1"}', values: '0+60x120'}
+      - {series: 'trent_backup_covered_timestamp_seconds{instance="n1"}', values: '0x120'}
+      - {series: 'trent_backup_gaps_total{instance="n1"}', values: '0x100 1x20'}
       - {series: 'trent_kms_seconds_until_key_material_expiration{account="111122223333",key_id="k"}', values: '864000x120'}
       - {series: 'trent_kms_pending_deletion_uses_total{account="111122223333",instance="n1"}', values: '0+1x120'}
       - {series: 'trent_quota_requests_total{account="111122223333",quota="q",outcome="granted"}', values: '0+5400x120'}
@@ -113,6 +116,9 @@ tests:
           - {labels: '{alertname="TrentAuditVolumeFills"}', value: 1}
           - {labels: '{alertname="TrentCertificateExpires"}', value: 1}
           - {labels: '{alertname="TrentSnapshotOld"}', value: 1}
+          - {labels: '{alertname="TrentBackupBehind"}', value: 1}
+          - {labels: '{alertname="TrentBackupSilent"}', value: 1}
+          - {labels: '{alertname="TrentBackupGap"}', value: 1}
           - {labels: '{alertname="TrentMaterialExpires"}', value: 1}
           - {labels: '{alertname="TrentKeyPendingDeletionUsed"}', value: 1}
           - {labels: '{alertname="TrentQuotaNear"}', value: 1}

@@ -3,15 +3,21 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cluster/durable"
+	"github.com/trentkms/trent/internal/continuous"
 	"github.com/trentkms/trent/region"
 )
 
@@ -26,53 +32,151 @@ const (
 	afterTimeout = 30 * time.Minute
 )
 
-// saveSnapshots saves a snapshot whenever the last good one is old enough, until ctx ends. A node that was away saves one at once.
+// shippedFile, in the data directory, has the time of the newest snapshot that the command has taken.
+const shippedFile = "snapshot-shipped"
+
+// savedSnapshot is a good snapshot on this machine, of at least an index.
+type savedSnapshot struct {
+	path  string
+	taken time.Time
+	index uint64
+}
+
+// saveSnapshots saves a snapshot whenever the last good one is old enough or continuous backup needs one, until ctx
+// ends. It hands the newest to the command until that succeeds. A node that was away saves one at once.
 func (n *Node) saveSnapshots(ctx context.Context) {
-	b := n.cfg.Backup
-	if have, err := n.savedSnapshots(); err == nil && len(have) > 0 {
-		if taken, err := n.savedAt(have[len(have)-1]); err == nil {
-			n.saved.Store(taken.Unix())
-		}
+	last := n.lastSaved()
+	if !last.IsZero() {
+		n.saved.Store(last.Unix())
 	}
-	for {
-		wait := time.Until(time.Unix(n.saved.Load(), 0).Add(b.Interval))
+	var wanted <-chan struct{}
+	shipAgain := saveAgain
+	wait := func(d time.Duration) bool {
 		select {
-		case <-time.After(max(wait, 0)):
+		case <-time.After(d):
+		case <-wanted:
 		case <-ctx.Done():
-			return
 		}
-		if err := n.saveOne(ctx); err != nil && ctx.Err() == nil {
-			n.log.Error("no snapshot was saved", "error", err, "again in", saveAgain)
-			select {
-			case <-time.After(saveAgain):
-			case <-ctx.Done():
-				return
+		return ctx.Err() == nil
+	}
+	var pause time.Duration
+	if n.shipper != nil { // the first wait lets one snapshot serve the schedule and a new chain
+		wanted, shipAgain, pause = n.shipper.Wanted(), continuous.Every, saveAgain
+	}
+	var unshipped savedSnapshot
+	for wait(pause) {
+		failed := false
+		if time.Since(last) >= n.cfg.Backup.Interval || n.shipper != nil && n.shipper.NeedsSnapshot(unshipped.index) {
+			if s, err := n.saveOne(ctx); err == nil {
+				unshipped, last = s, s.taken
+			} else if failed = true; ctx.Err() == nil {
+				n.log.Error("no snapshot was saved", "error", err, "again in", saveAgain)
+			}
+		}
+		if pause = n.cfg.Backup.Interval - time.Since(last); failed {
+			pause = saveAgain
+		}
+		if unshipped.path == "" {
+			continue
+		}
+		switch err := n.shipSnapshot(ctx, unshipped); {
+		case err == nil:
+			unshipped = savedSnapshot{}
+		case ctx.Err() == nil:
+			pause = min(pause, shipAgain)
+			n.log.Error("the command after a snapshot failed: the snapshot is on this machine only",
+				"file", unshipped.path, "error", err, "again in", pause)
+			if _, err := os.Stat(unshipped.path); errors.Is(err, fs.ErrNotExist) {
+				unshipped, last = savedSnapshot{}, time.Time{} // somebody has removed it
 			}
 		}
 	}
 }
 
-// saveOne saves a snapshot, removes surplus ones, and runs the command. Later failures do not cause another snapshot.
-func (n *Node) saveOne(ctx context.Context) error {
-	limit, cancel := context.WithTimeout(ctx, snapshotTimeout)
-	defer cancel()
-	path, taken, err := n.saveSnapshotHere(limit)
-	if err != nil {
-		return err
+// lastSaved returns when the newest snapshot was taken that an earlier process saved and shipped, zero if there is none.
+func (n *Node) lastSaved() (taken time.Time) {
+	if len(n.cfg.Backup.Command) > 0 {
+		text, _ := os.ReadFile(filepath.Join(n.cfg.DataDir, shippedFile))
+		taken, _ = time.Parse(savedForm, string(text))
+	} else if have, _ := n.savedSnapshots(); len(have) > 0 {
+		taken, _ = n.savedAt(have[len(have)-1])
 	}
-	n.saved.Store(taken.Unix())
-	n.log.Info("a snapshot was saved", "file", path)
+	return taken
+}
+
+// saveOne saves a snapshot and removes surplus ones.
+func (n *Node) saveOne(ctx context.Context) (s savedSnapshot, err error) {
+	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
+	defer cancel()
+	s.index = n.cluster.State().Index()
+	if s.path, s.taken, err = n.saveSnapshotHere(ctx); err != nil {
+		return s, err
+	}
+	n.log.Info("a snapshot was saved", "file", s.path)
 	if err := n.forgetSnapshots(); err != nil {
 		n.log.Warn("old snapshots were not removed", "error", err)
 	}
-	if command := n.cfg.Backup.Command; len(command) > 0 {
-		limit, cancel := context.WithTimeout(ctx, afterTimeout)
+	return s, nil
+}
+
+// shipSnapshot runs the command, if there is one. Only then does the snapshot count as a success.
+func (n *Node) shipSnapshot(ctx context.Context, s savedSnapshot) error {
+	if len(n.cfg.Backup.Command) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, afterTimeout)
 		defer cancel()
-		if out, err := exec.CommandContext(limit, command[0], append(slices.Clone(command[1:]), path)...).CombinedOutput(); err != nil {
-			n.log.Error("the command after a snapshot failed: the snapshot is on this machine only", "file", path, "command", command[0], "error", err, "output", lastOf(out))
+		err := n.ship(ctx, s.path)
+		if n.uploadFails.Store(err != nil); err != nil {
+			return err
+		}
+		if err := durable.WriteFile(filepath.Join(n.cfg.DataDir, shippedFile), []byte(s.taken.Format(savedForm))); err != nil {
+			n.log.Warn("the next start will save a snapshot again", "error", err)
 		}
 	}
+	n.saved.Store(s.taken.Unix())
+	if n.shipper != nil {
+		return n.shipper.SnapshotShipped(s.index)
+	}
 	return nil
+}
+
+// ship hands a snapshot or a segment to the command.
+func (n *Node) ship(ctx context.Context, path string) error {
+	if n.outside.Ship != nil {
+		return n.outside.Ship(ctx, path)
+	}
+	command := n.cfg.Backup.Command
+	cmd := exec.CommandContext(ctx, command[0], append(slices.Clone(command[1:]), path)...) //nolint:gosec // the operator's own
+	cmd.WaitDelay = time.Second                                                             // a child of a killed script may keep the output open
+	if out, err := cmd.CombinedOutput(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return fmt.Errorf("%s: %w: %s", command[0], errors.Join(err, ctx.Err()), lastOf(out))
+	}
+	return nil
+}
+
+// openShipper prepares continuous backup, if it is on, and returns what the state machine calls for it.
+func (n *Node) openShipper(nodeID string) func(uint64, *raft.Log) {
+	b := n.cfg.Backup
+	if b == nil || !b.Continuous {
+		return nil
+	}
+	name := n.cfg.Region + "-" + nodeID[:min(8, len(nodeID))]
+	n.shipper = continuous.Open(continuous.Config{
+		Dir: filepath.Join(b.Directory, name+".spool"), Limit: b.SpoolSize, Name: name, Program: Version, Ship: n.ship, Log: n.log,
+	})
+	gauge := func(name, help string, value func(continuous.Status) float64) {
+		n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help},
+			func() float64 { return value(n.shipper.Status()) }))
+	}
+	gauge("trent_backup_unshipped_age_seconds", "Age of the oldest change that this node has applied and not shipped; 0 if there is none.",
+		func(s continuous.Status) float64 { return s.Unshipped.Seconds() })
+	gauge("trent_backup_covered_timestamp_seconds", "The time before which this node has shipped every change, in seconds since 1970; 0 until it has shipped a segment.",
+		func(s continuous.Status) float64 { return float64(s.Covered.Unix()) })
+	gauge("trent_backup_spool_bytes", "Size of the segments that wait to be shipped.",
+		func(s continuous.Status) float64 { return float64(s.Spooled) })
+	n.metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "trent_backup_gaps_total", Help: "Chains of segments that began with a new snapshot because entries could not be shipped.",
+	}, func() float64 { return float64(n.shipper.Status().Gaps) }))
+	return n.shipper.Applied
 }
 
 // lastOf returns the end of a command's output.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -76,5 +77,25 @@ func TestUnfinishedSnapshotsAreRemoved(t *testing.T) {
 	module.Heal()
 	if left, err := os.ReadDir(f.Backup.Directory); err != nil || len(left) > 0 {
 		t.Errorf("the directory has %v (%v), want nothing", left, err)
+	}
+}
+
+// A snapshot that the command has not taken is no success, also after a restart.
+func TestFailedUploadIsNoSuccess(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Serve(t, nodetest.Config(t))
+	s.File.Backup = &config.Backup{Directory: t.TempDir(), Keep: 1, Command: []string{"sh", "-c", "echo no bucket; exit 1"}}
+	if err := s.Node.SaveSnapshot(t.Context()); err == nil || !strings.Contains(err.Error(), "no bucket") {
+		t.Errorf("SaveSnapshot = %v, want the command's output", err)
+	}
+	if have, _, metric, err := s.Node.SavedSnapshots(); err != nil || len(have) != 1 || metric != 0 || !s.Node.LastSaved().IsZero() {
+		t.Errorf("snapshots %v, last success %d and %v (%v), want one snapshot and no success", have, metric, s.Node.LastSaved(), err)
+	}
+	if got := risksOf(t, s.Node); !slices.Contains(got, "backup_not_shipped") {
+		t.Errorf("risks = %v, want backup_not_shipped", got)
+	}
+	s.File.Backup.Command = []string{"true"}
+	if err := s.Node.SaveSnapshot(t.Context()); err != nil || s.Node.LastSaved().IsZero() {
+		t.Errorf("SaveSnapshot = %v with last success %v, want one", err, s.Node.LastSaved())
 	}
 }

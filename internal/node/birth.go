@@ -43,9 +43,11 @@ func (b *Birth) Run(ctx context.Context) error {
 		b.Rein.Server.Address = raft.ServerAddress(clusterAddress(b.Config))
 	}
 	b.Event.Details = append(b.Event.Details, region.Note{Name: "newCluster", Value: b.Rein.ClusterID})
-	if b.Rein.Above, err = lastRecorded(b.Config, id); err != nil {
+	recorded, err := lastRecorded(b.Config, id)
+	if err != nil {
 		return err
 	}
+	b.Rein.Above = max(b.Rein.Above, recorded)
 	state, err := fsm.Reincarnate(b.State, b.Rein)
 	if err != nil {
 		return err
@@ -68,6 +70,7 @@ func (b *Birth) Run(ctx context.Context) error {
 func (b *Birth) announce(ctx context.Context, staged string) error {
 	alone := *b.Config
 	alone.Cluster = nil // no other node may reach it yet
+	alone.Backup = nil
 	n, err := openAt(&alone, staged, b.Log, false, b.Outside)
 	if err != nil {
 		return err

@@ -52,7 +52,16 @@ func (n *Node) Drain(on bool) { n.draining.Store(on) }
 func (n *Node) Proxy() http.Handler { return n.proxy }
 
 // SaveSnapshot saves a snapshot as the node does by itself.
-func (n *Node) SaveSnapshot(ctx context.Context) error { return n.saveOne(ctx) }
+func (n *Node) SaveSnapshot(ctx context.Context) error {
+	s, err := n.saveOne(ctx)
+	if err != nil {
+		return err
+	}
+	return n.shipSnapshot(ctx, s)
+}
+
+// LastSaved returns the time of the last success as a node that starts finds it.
+func (n *Node) LastSaved() time.Time { return n.lastSaved() }
 
 // SavedSnapshots returns the existing snapshots, and the time of the newest one by its name and by the metric.
 func (n *Node) SavedSnapshots() (all []string, named, metric int64, err error) {

@@ -58,7 +58,7 @@ func registerNodeMetrics(n *Node) {
 	gauge("trent_hsm_cached_keys", "Keys loaded in the HSM.", func() float64 { return float64(n.service.CachedKeys()) })
 	gauge("trent_pending_confirmations", "Requests that wait for a second operator, of at most 32.", func() float64 { return float64(n.service.CountWaitingActs()) })
 	if n.cfg.Backup != nil {
-		gauge("trent_snapshot_last_success_timestamp_seconds", "When the last good snapshot that this node saved by itself was taken, in seconds since 1970; 0 if there is none.",
+		gauge("trent_snapshot_last_success_timestamp_seconds", "When the last good snapshot that this node saved by itself, and that its command took, was taken, in seconds since 1970; 0 if there is none.",
 			func() float64 { return float64(n.saved.Load()) })
 	}
 	n.metrics.MustRegister(&n.certificates, reachedHSMs{n}, riskCollector{n})

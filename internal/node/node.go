@@ -29,6 +29,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/soft"
+	"github.com/trentkms/trent/internal/continuous"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/diskmark"
 	"github.com/trentkms/trent/region/federation"
@@ -64,10 +65,13 @@ type Node struct {
 	// addresses are those of the open listeners, by name.
 	addresses sync.Map
 	// saved is when the last good snapshot was taken that the node saved by itself, in seconds since 1970, 0 if there is none.
-	saved   atomic.Int64
-	others  others
-	peers   atomic.Pointer[peerRisks]
-	started time.Time
+	saved atomic.Int64
+	// uploadFails is set while the command has not taken the newest snapshot.
+	uploadFails atomic.Bool
+	shipper     *continuous.Shipper // nil without continuous backup
+	others      others
+	peers       atomic.Pointer[peerRisks]
+	started     time.Time
 	// life ends when the node begins to close.
 	life context.Context
 	end  context.CancelFunc
@@ -141,7 +145,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 		return nil, err
 	}
 	machine, err := fsm.New(fsm.Options{
-		Sink: n.inject.Sink(n.sink), SyncSink: n.syncSink, OnEvent: n.event, Fatal: n.fatal, Logger: log,
+		Sink: n.inject.Sink(n.sink), SyncSink: n.syncSink, OnApply: n.openShipper(id), OnEvent: n.event, Fatal: n.fatal, Logger: log,
 	})
 	if err != nil {
 		return nil, err
@@ -334,6 +338,9 @@ func (n *Node) Work() {
 	n.mark()
 	n.watchSeal()
 	n.sendEvents()
+	if n.shipper != nil {
+		n.shipper.Start(n.life, n.service, n.cluster.State)
+	}
 	if n.cfg.Backup != nil {
 		go n.saveSnapshots(n.life)
 	}
@@ -349,6 +356,9 @@ func (n *Node) Close(ctx context.Context) {
 	}
 	n.stopping.Store(true)
 	n.end()
+	if n.shipper != nil {
+		n.logClose("continuous backup", n.shipper.Close(ctx))
+	}
 	if n.regions != nil {
 		n.regions.Close()
 	}

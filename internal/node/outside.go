@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/hsm"
@@ -14,6 +16,8 @@ type Outside struct {
 	Network transport.Network
 	// Cluster changes how the node takes part in its Raft group: its clock, what is put around its log store, how much disk there is. nil: nothing.
 	Cluster func(*cluster.Config)
+	// Ship takes the files of the backup block; nil: its command does.
+	Ship func(ctx context.Context, path string) error
 	// Level is the feature level that the node announces, as an earlier version would; 0: this version's.
 	Level int
 }

@@ -22,7 +22,7 @@ var riskTable = []risk{
 	{"no_recent_backup", ofAllNodes, (*Node).noRecentBackup,
 		"Give at least one node a backup block. If one has it, its log says why saving fails."},
 	{"backup_not_shipped", ofAllNodes, (*Node).backupNotShipped,
-		"Set command in a node's backup block to a program that copies its last argument to another site."},
+		"Set command in a node's backup block to a program that copies its last argument to another site. If one is set, the node's log says why it fails."},
 	{"dead_voter", ofRegion, (*Node).deadVoters,
 		"Start the node again. If its machine is lost, join a new node and then run 'trent operator remove'."},
 	{"too_few_voters", ofRegion, (*Node).tooFewVoters,
@@ -63,7 +63,8 @@ func (n *Node) noRecentBackup() string {
 }
 
 func (n *Node) backupNotShipped() string {
-	if b := n.cfg.Backup; b != nil && len(b.Command) > 0 {
+	behind := n.uploadFails.Load() || n.shipper != nil && n.shipper.Status().Unshipped > time.Minute
+	if b := n.cfg.Backup; b != nil && len(b.Command) > 0 && !behind {
 		return ""
 	}
 	return "No node ships its backups off its machine."

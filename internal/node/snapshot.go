@@ -84,6 +84,9 @@ func ReadSnapshot(path string, open func(*backup.File) ([]byte, error)) (*backup
 	if err != nil {
 		return nil, nil, err
 	}
+	if f.Header.Segment != nil {
+		return nil, nil, fmt.Errorf("%s is a segment of continuous backup, not a snapshot; 'trent operator snapshot restore --dry-run' checks its directory", path)
+	}
 	key, err := open(f)
 	if err != nil {
 		return nil, nil, err

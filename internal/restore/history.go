@@ -12,6 +12,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/continuous"
 	"github.com/trentkms/trent/internal/node"
 )
 
@@ -37,6 +38,8 @@ type history struct {
 	Federated []string
 	// Gaps say why the audit logs may be incomplete.
 	Gaps []string
+	// Newest is the highest index in any of the audit logs.
+	Newest uint64
 }
 
 // record is the part of an audit record that is read.
@@ -77,9 +80,23 @@ func (r *record) byOperator() bool {
 }
 
 // readHistory reads the audit logs in dirs, each from one node, for the time since a snapshot. Logs of several nodes contain the same
-// changes. Each is complete by itself if it reaches from the snapshot to the end.
-func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64) (*history, error) {
+// changes. Each is complete by itself if it reaches from the snapshot to the end. earlier are changes up to snapshotIndex
+// that the restore leaves out too.
+func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64, earlier ...continuous.Record) (*history, error) {
 	t := &history{}
+	for _, e := range earlier {
+		r := record{index: e.Index}
+		if err := json.Unmarshal(e.JSON, &r); err != nil {
+			return nil, fmt.Errorf("the record of entry %d: %w", e.Index, err)
+		}
+		if r.ErrorCode == "" {
+			t.add(&r)
+		}
+	}
+	if len(dirs) == 0 {
+		t.Gaps = []string{"no audit trail was given"}
+		return t, nil
+	}
 	seen := map[string]bool{}
 	var all []record
 	reaches := false
@@ -98,8 +115,9 @@ func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64) (*his
 		if err != nil {
 			return nil, err
 		}
-		reaches = reaches || back
+		reaches, t.Newest = reaches || back != 0, max(t.Newest, back)
 		for _, r := range records {
+			t.Newest = max(t.Newest, r.index)
 			if !seen[r.EventID] {
 				seen[r.EventID] = true
 				all = append(all, r)
@@ -116,13 +134,14 @@ func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64) (*his
 	return t, nil
 }
 
-// recordsSince reads the changes in one log since a snapshot. It also reports whether the log reaches back to the snapshot.
-func recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []record, back bool, err error) {
+// recordsSince reads the changes in one log since a snapshot. back is the index of its last change before those, 0 if it
+// does not reach back to the snapshot.
+func recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []record, back uint64, err error) {
 	f := audit.Filter{Limit: 1000}
 	for {
 		page, err := audit.Search(ctx, dir, f)
 		if err != nil {
-			return nil, false, err
+			return nil, 0, err
 		}
 		for i := range page.Entries {
 			e := &page.Entries[i]
@@ -130,18 +149,18 @@ func recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []
 			case e.Index == 0:
 				continue // not a change
 			case e.Index <= snapshotIndex:
-				return all, true, nil
+				return all, e.Index, nil
 			}
 			r := record{index: e.Index}
 			if err := json.Unmarshal(e.Record(), &r); err != nil {
-				return nil, false, fmt.Errorf("record %d in %s: %w", e.Seq, dir, err)
+				return nil, 0, fmt.Errorf("record %d in %s: %w", e.Seq, dir, err)
 			}
 			if r.ErrorCode == "" {
 				all = append(all, r)
 			}
 		}
 		if page.Next == "" {
-			return all, false, nil
+			return all, 0, nil
 		}
 		f.Cursor = page.Next
 	}
@@ -217,6 +236,8 @@ func revokes(event string) bool {
 	case event == "CreatePolicyVersion", event == "AddUserToGroup": // the new version may allow less, the group may deny
 		return true
 	case event == "UpdateRole", event == "UpdateUser", event == "UpdateCustomKeyStore": // sessions may be shorter; policies may deny the new name; a store may be out of reach
+		return true
+	case event == "CancelKeyDeletion": // it takes nothing away, but unless it is repeated the key is deleted
 		return true
 	case strings.HasPrefix(event, "Create"):
 		return false

@@ -234,7 +234,7 @@ func TestRevokes(t *testing.T) {
 		"CreateAccessKey", "CreateGroup", "CreateOpenIDConnectProvider", "CreatePolicy", "CreateRole", "CreateUser",
 		"UpdateGroup", "UpdateRoleDescription",
 		"CreateServiceLinkedRole", "ConnectCustomKeyStore", "CreateCustomKeyStore",
-		"CancelKeyDeletion", "CreateAlias", "CreateGrant", "CreateKey", "EnableKey", "EnableKeyRotation", "ImportKeyMaterial", "ReplicateKey",
+		"CreateAlias", "CreateGrant", "CreateKey", "EnableKey", "EnableKeyRotation", "ImportKeyMaterial", "ReplicateKey",
 		"RotateKeyOnDemand", "UpdateKeyDescription", "UpdatePrimaryRegion",
 	}
 	var writes []string

@@ -13,14 +13,20 @@ type Backup struct {
 	Keep      int    `hcl:"keep,optional"`
 	// Command is run after each snapshot, without a shell, with the path of the snapshot as its last argument.
 	Command []string `hcl:"command,optional"`
+	// Continuous also hands the changes between snapshots to Command, as segments. SpoolSize bounds those
+	// that wait for it, in bytes.
+	Continuous bool  `hcl:"continuous,optional"`
+	SpoolSize  int64 `hcl:"spool_size,optional"`
 
 	// Interval is Every parsed.
 	Interval time.Duration
 }
 
 const (
-	minBackup   = time.Minute
-	keepBackups = 14
+	minBackup    = time.Minute
+	keepBackups  = 14
+	spoolSize    = 1 << 30
+	minSpoolSize = 1 << 20
 )
 
 func (b *Backup) complete(base string) (err error) {
@@ -36,6 +42,12 @@ func (b *Backup) complete(base string) (err error) {
 	}
 	if len(b.Command) > 0 && b.Command[0] == "" {
 		return errors.New("command names no program")
+	}
+	if b.Continuous && len(b.Command) == 0 {
+		return errors.New("continuous needs a command that copies each file off this machine")
+	}
+	if setDefault(&b.SpoolSize, spoolSize); b.SpoolSize < minSpoolSize {
+		return fmt.Errorf("spool_size is %d bytes; at least %d", b.SpoolSize, minSpoolSize)
 	}
 	return nil
 }

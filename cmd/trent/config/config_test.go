@@ -157,6 +157,7 @@ func TestRefusals(t *testing.T) {
 		{"notice without days", `listener "api" {`, "events \"e\" {\n  file = \"e\"\n  detail_types = [\"KMS CMK Unused\"]\n}\nlistener \"api\" {", "needs days_before"},
 		{"days before", `listener "api" {`, "events \"e\" {\n  file = \"e\"\n  days_before = [30, 0]\n}\nlistener \"api\" {", "days_before: 0 is not"},
 		{"segment age", `listener "api" {`, "audit {\n  segment_age = \"old\"\n}\nlistener \"api\" {", "segment_age"},
+		{"continuous", `listener "api" {`, "backup {\n  every = \"1h\"\n  directory = \"b\"\n  continuous = true\n}\nlistener \"api\" {", "continuous needs a command"},
 		{"segment size", `listener "api" {`, "audit {\n  segment_size = 5\n}\nlistener \"api\" {", "at least 1048576"},
 		{"audit days", `listener "api" {`, "audit {\n  keep_days = -1\n}\nlistener \"api\" {", "keep_days is -1"},
 		{"audit size", `listener "api" {`, "audit {\n  keep_size = 1000\n}\nlistener \"api\" {", "at least segment_size (67108864)"},

@@ -23,18 +23,23 @@ import (
 
 func snapshotRestoreCommand() *cobra.Command {
 	var (
-		r                              restore.Options
-		path, recoveryFile, passphrase string
-		form                           cli.Format
+		r                          restore.Options
+		path, until                string
+		recoveryFiles, passphrases []string
+		form                       cli.Format
 	)
 	cmd := &cobra.Command{
-		Use: "restore FILE", Short: "Begin a new cluster of the region with the state of a snapshot", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "restore FILE|DIRECTORY", Short: "Begin a new cluster of the region with the state of a snapshot", Args: cli.Arguments(cobra.ExactArgs(1)),
 		Long: "Begin a new cluster of the region with the state of a snapshot, on this node. No node of the old cluster may run on; further\n" +
 			"nodes join as new ones. The server must not be running.\n\n" +
+			"A directory is a copy of the target of continuous backup: the segments in it are replayed onto its newest snapshot.\n\n" +
 			"The HSM must hold the domain key, or take it in by way of a recovery key. Give the audit logs written since the snapshot\n" +
 			"(--audit-trail, once for each node's): keys and material that were deleted since are not revived, and what was revoked or\n" +
 			"changed since is listed, to be done again. Without a trail that is complete the restore needs --accept-revival.\n\n" +
 			"Until the new state is complete the old one is not touched; what --replace replaces is kept beside it.",
+		Example: "  trent operator snapshot restore region.snapshot --audit-trail /backup/n1/audit\n" +
+			"  trent operator snapshot restore /backup/target --recovery-key recovery.key --passphrase-file passphrase --dry-run\n" +
+			"  trent operator snapshot restore /backup/target --until 2026-03-01T14:05:00Z --audit-trail /var/lib/trent/audit --replace",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg, err := config.Load(path)
 			if err != nil {
@@ -44,7 +49,12 @@ func snapshotRestoreCommand() *cobra.Command {
 				return err
 			}
 			r.File = args[0]
-			r.RecoveryKey = func() (*recovery.Key, error) { return readRecoveryKey(recoveryFile, passphrase, cmd.InOrStdin()) }
+			if until != "" {
+				if r.Until, err = time.Parse(time.RFC3339, until); err != nil {
+					return exit.Usage(fmt.Errorf("--until is %q; it is a time with its zone, like 2026-03-01T14:05:00Z", until))
+				}
+			}
+			r.RecoveryKeys = func() ([]*recovery.Key, error) { return readRecoveryKeys(recoveryFiles, passphrases, cmd.InOrStdin()) }
 			report, err := r.Run(cmd.Context(), cfg)
 			switch {
 			case err == nil:
@@ -63,10 +73,30 @@ func snapshotRestoreCommand() *cobra.Command {
 	flags.BoolVar(&r.AcceptUnusable, "accept-unusable-keys", false, "restore although the HSM cannot use every key; they stay in the state")
 	flags.BoolVar(&r.Replace, "replace", false, "replace the state that the data directory holds")
 	flags.BoolVar(&r.DryRun, "dry-run", false, "check everything, say what would be done and do nothing")
-	flags.StringVar(&recoveryFile, "recovery-key", "", "recovery key by which the HSM takes the domain key in")
-	passphraseFlag(cmd, &passphrase)
+	flags.StringVar(&r.Segments, "segments", "", "directory with segments of continuous backup to replay onto the snapshot")
+	flags.StringVar(&until, "until", "", "replay only the changes before this time (RFC 3339); later ones are listed")
+	flags.StringArrayVar(&r.DeletedKeys, "restore-deleted-key", nil, "id or ARN of a key that returns although it was deleted since; can be given more than once")
+	flags.StringArrayVar(&recoveryFiles, "recovery-key", nil, "recovery key by which the HSM takes the domain key in; can be given more than once")
+	flags.StringArrayVar(&passphrases, "passphrase-file", nil, "file with the recovery key's passphrase, - for standard input; one for all keys, or one for each")
 	cli.FormatFlag(cmd, &form)
 	return cmd
+}
+
+func readRecoveryKeys(files, passphrases []string, stdin io.Reader) (keys []*recovery.Key, err error) {
+	for i, file := range files {
+		passphrase := ""
+		if len(passphrases) > 0 {
+			passphrase = passphrases[min(i, len(passphrases)-1)]
+		}
+		key, err := readRecoveryKey(file, passphrase, stdin)
+		if err != nil {
+			return nil, err
+		}
+		if key != nil {
+			keys = append(keys, key)
+		}
+	}
+	return keys, nil
 }
 
 func printRestore(out io.Writer, form cli.Format, report *restore.Report) error {
@@ -92,6 +122,16 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 	terminal.Say(&b, "snapshot of region %s, %s, index %d: %s, %s, %s\n", report.Snapshot.Region,
 		report.Snapshot.RegionTime.Format(time.RFC3339), report.Snapshot.Index,
 		cli.Count(report.Snapshot.Accounts, "account"), cli.Count(report.Snapshot.Keys, "key"), cli.Count(report.Snapshot.Grants, "grant"))
+	if p := report.Replay; p != nil {
+		terminal.Say(&b, "from %s; %s cover the time until %s\n", p.SnapshotFile, cli.Count(p.Segments, "segment"), p.Covered.Format(time.RFC3339))
+		for _, note := range p.Notes {
+			terminal.Say(&b, "NOTE: %s\n", note)
+		}
+		terminal.Say(&b, "replayed up to %s, index %d: %s\n", p.RegionTime.Format(time.RFC3339), p.Index, cli.Count(p.Keys, "key"))
+	}
+	for _, id := range report.Returned {
+		terminal.Say(&b, "key %s was deleted since then, and returns because it was named\n", id)
+	}
 	known := func(n int, what string) string {
 		switch {
 		case len(report.Gaps) == 0:
