@@ -14,7 +14,7 @@ VERSION := $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS := -X $(ROOT)/internal/node.Version=$(VERSION)
 PACKAGES := ./...
 
-.PHONY: package alerts kubernetes clients chart debian help build run cluster test check fmt vet staticcheck web unit race integration fuzz restore-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
+.PHONY: package alerts kubernetes clients chart debian help build run cluster test check fmt vet staticcheck web unit race integration fuzz restore-drill backup-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
 
 help: ## list the commands
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
@@ -50,7 +50,7 @@ timed:
 COMPUTING = api/acts api/awsjson api/cloudtrail api/console api/facts api/iam api/query api/sts api/xksproxy \
 	fsm hsm/hsmtest hsm/hsmtest/publishedrsa hsm/internal/k256 hsm/internal/mldsamu hsm/internal/mlkem hsm/kwp \
 	hsm/pkcs8 hsm/recovery hsm/soft integration/chaos/check integration/chaos/report integration/simulate \
-	region/arn region/attest region/envelope region/fault region/keyspec region/keystate region/policy region/shape region/work
+	internal/continuous region/arn region/attest region/envelope region/fault region/keyspec region/keystate region/policy region/shape region/work
 # The same holds for the long simulations of package cluster. They run once, under the race detector.
 SIMULATIONS = '^(TestReadsAreLinearizable|TestDeadTail|TestDeposedLeader|TestFailoverTime)$$'
 # Packages whose tests all run under the race detector, and therefore only there.
@@ -130,6 +130,9 @@ fuzz: ## run every fuzz target for DURATION
 
 restore-drill: ## lose a region and restore it from a snapshot; TRENT_DRILL_KEYS sets the number of keys
 	TRENT_DRILL_KEYS=$${TRENT_DRILL_KEYS:-200} $(GO) test -count=1 -timeout 60m -run '^TestRestoreDrill$$' -v ./integration/cluster
+
+backup-drill: ## lose a region under load and restore it from S3 and the recovery key; TRENT_DRILL_KEYS adds keys, TRENT_DRILL_LOAD sets the time
+	TRENT_DRILL_LOAD=$${TRENT_DRILL_LOAD:-90s} $(GO) test -count=1 -timeout 60m -run '^TestBackupDrill$$' -v ./integration/cluster
 
 region-drill: ## lose, restore, forget and separate regions in any order, with the manual's commands; TRENT_WALK_SEEDS sets the number of walks, TRENT_WALK_FIRST the first seed
 	TRENT_WALK_SEEDS=$${TRENT_WALK_SEEDS:-20} $(GO) test -count=1 -timeout 60m -run '^TestProceduresInAnyOrder$$' -v ./integration/cluster

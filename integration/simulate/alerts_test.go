@@ -14,8 +14,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/trentkms/trent/cmd/trent/config"
 )
 
 // envPromtool names the program that evaluates the alert rules. Without it TestAlerts is skipped.
@@ -107,7 +105,7 @@ func TestAlerts(t *testing.T) {
 		l := w.newLife(rand.New(rand.NewPCG(1, 1)), 1, 3, "us-east-1")
 		first := l.region.machines[0]
 		first.stop()
-		first.cfg.Backup = &config.Backup{Interval: time.Hour, Directory: filepath.Join(dir, "snapshots"), Keep: 2}
+		first.cfg.Backup.Interval = time.Hour
 		first.boot()
 		w.settle()
 		s.region, s.began = l.region, time.Now()

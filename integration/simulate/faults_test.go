@@ -226,7 +226,8 @@ func (w *world) rest(r *rand.Rand) {
 	}
 }
 
-// restore saves a snapshot, loses every machine with its disk, and starts the region again from the snapshot, as the documented commands do.
+// restore loses every machine with its disk, and starts the region again as the documented commands do: from the target of continuous backup,
+// or every third time from a snapshot that was just saved.
 func (l *life) restore() {
 	l.note("%s is lost and restored", l.region.name)
 	l.restores++
@@ -242,6 +243,10 @@ func (l *life) restore() {
 	fail(err)
 	path := filepath.Join(l.region.dir, fmt.Sprint("snapshot-", l.restores))
 	fail(os.WriteFile(path, saved.Bytes(), 0o600))
+	segments := l.restores%3 != 2
+	if segments {
+		time.Sleep(time.Minute)
+	}
 	for _, m := range l.region.machines {
 		m.kill()
 	}
@@ -258,6 +263,10 @@ func (l *life) restore() {
 		return region.OpenBackupKey(ctx, first.token, in.Domain, in.Binding, in.Sealed)
 	})
 	fail(err)
+	if segments {
+		st, err = l.region.replayed(ctx, st)
+		fail(err)
+	}
 	fail(os.MkdirAll(first.cfg.DataDir, 0o700))
 	b := &node.Birth{Config: first.cfg, Log: slog.New(slog.DiscardHandler), State: st, Event: region.OperatorEvent{Name: "RestoreSnapshot"}, Outside: first.outside(nil)}
 	fail(b.Run(ctx))

@@ -27,6 +27,7 @@ import (
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/soft"
 	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 const account = "111122223333"
@@ -79,6 +80,7 @@ type simRegion struct {
 	t        testing.TB
 	name     string
 	dir      string
+	target   string // of continuous backup
 	machines []*machine
 	root     credentials
 	log      *slog.Logger
@@ -130,6 +132,7 @@ func newRegion(t testing.TB, n *network, number, nodes int, name, dir string, ol
 	if os.Getenv("TRENT_SIMULATE_LOG") != "" {
 		r.log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}
+	r.target = testutil.Must(os.MkdirTemp(dir, "target-"))(t)
 	for i := range nodes {
 		r.machines = append(r.machines, r.machine(n, number, i))
 	}
@@ -197,8 +200,8 @@ func (m *machine) replaceDisk() {
 		Audit:     &config.Audit{SegmentSize: 1 << 20},
 		Cluster:   &config.Cluster{Address: netip.AddrPortFrom(m.host.ip, 7700).String(), Timeout: time.Second},
 	}
-	if strings.HasSuffix(m.name, "/1") {
-		m.cfg.Backup = &config.Backup{Every: "24h", Directory: "snapshots", Keep: 2}
+	if strings.HasSuffix(m.name, "/1") || strings.HasSuffix(m.name, "/2") {
+		m.cfg.Backup = &config.Backup{Every: "24h", Directory: "snapshots", Keep: 2, Continuous: true, Command: []string{"ship"}}
 	}
 	if err := m.cfg.Complete(dir); err != nil {
 		m.region.t.Fatal(err)
@@ -207,7 +210,7 @@ func (m *machine) replaceDisk() {
 
 // outside returns what the machine provides to its node.
 func (m *machine) outside(dying *atomic.Bool) node.Outside {
-	return node.Outside{HSM: kept{m.hsm}, Network: m.host, Level: m.level, Cluster: func(c *cluster.Config) {
+	return node.Outside{HSM: kept{m.hsm}, Network: m.host, Level: m.level, Ship: m.ship(dying), Cluster: func(c *cluster.Config) {
 		c.Clock = func() time.Time { return time.Now().Add(time.Duration(m.offset.Load())) }
 		c.WrapStorage = func(s cluster.Storage) cluster.Storage { return &disk{s, m, dying} }
 		c.MinFree, c.Ballast, c.SnapshotThreshold, c.SnapshotInterval = -1, -1, 200, 10*time.Second
