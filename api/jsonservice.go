@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -100,7 +101,7 @@ func (x *jsonExchange) Throttle(ctx context.Context, r *pipeline.Request, stage 
 
 // Resolve implements pipeline.Operation.
 func (x *jsonExchange) Resolve(_ context.Context, r *pipeline.Request) error {
-	r.Call.Targets = append(r.Call.Targets, region.Target{Permission: r.Label, ARN: "*"})
+	r.Call.Targets = append(r.Call.Targets, region.Target{Permission: cmp.Or(x.op.Permission, r.Label), ARN: "*"})
 	return nil
 }
 

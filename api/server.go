@@ -19,6 +19,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/authn"
 	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
 )
 
@@ -40,6 +41,7 @@ type Config struct {
 	Audit   AuditLog
 	Logger  *slog.Logger
 	Metrics *Metrics
+	Usage   *usage.Store // nil for none
 	// MaxInFlight bounds the requests worked on at one time, those that wait to be authenticated apart; more are answered 503 at
 	// once. Each account's part of it is bounded too. 1,024 if 0.
 	MaxInFlight int
@@ -105,7 +107,7 @@ func NewServer(cfg Config) *Server {
 		forwarding: &forwardSlots{max: min(maxForwarded, max(cfg.MaxInFlight/2, 1)), refused: cfg.Metrics.forwarding},
 	}
 	s.pipeline = pipeline.New(pipeline.Config{
-		Service: cfg.Service, Audit: cfg.Audit, Logger: cfg.Logger, Metrics: cfg.Metrics.requests,
+		Service: cfg.Service, Audit: cfg.Audit, Usage: cfg.Usage, Logger: cfg.Logger, Metrics: cfg.Metrics.requests,
 		Slots: cfg.MaxInFlight, Timeout: cfg.Timeout, Suits: suits,
 	})
 	for _, api := range cfg.Services {

@@ -161,6 +161,11 @@ func (s *State) Nodes() iter.Seq[*Node] { return from[Node](&s.view, tableNodes,
 // the id would have forgotten its vote.
 func (s *State) Removed(id string) bool { return s.removedNode(id) != nil }
 
+// RemovedNodes yields the nodes that were taken out of the region, ordered by id.
+func (s *State) RemovedNodes() iter.Seq[*RemovedNode] {
+	return from[RemovedNode](&s.view, tableRemovedNodes, indexID, nil)
+}
+
 // JoinToken returns the token with a digest, nil if there is none.
 func (s *State) JoinToken(digest []byte) *JoinToken { return s.joinToken(digest) }
 

@@ -113,14 +113,14 @@ func (r *Resolver) source(blob []byte, named shape.Opt[string], alg shape.Encryp
 	}
 	h, err := envelope.Identify(blob)
 	if err != nil {
-		return Target{}, fault.InvalidCiphertext()
+		return Target{}, r.failsOn(named, fault.InvalidCiphertext())
 	}
 	account, keyID := h.Account(), h.KeyID()
 	k := r.Call.State.Key(account, keyID)
 	if k == nil && utf8.Valid(blob) {
 		// The ciphertext was treated as text, and invalid bytes were replaced: random bytes are never all valid text. The key id in it is
 		// destroyed too.
-		return Target{}, fault.InvalidCiphertext()
+		return Target{}, r.failsOn(named, fault.InvalidCiphertext())
 	}
 	keyARN := r.Service.names.Key(account, keyID)
 	if !named.Set || k != nil && (named.Value == keyID || named.Value == keyARN) {
@@ -131,9 +131,17 @@ func (r *Resolver) source(blob []byte, named shape.Opt[string], alg shape.Encryp
 		return Target{}, err
 	}
 	if t.ARN != keyARN {
-		return Target{}, fault.IncorrectKey()
+		return Target{}, r.failsOn(named, fault.IncorrectKey())
 	}
 	return t, nil
+}
+
+// failsOn records a call that ends with cause under the key that it has named, so that a search for the key finds it.
+func (r *Resolver) failsOn(named shape.Opt[string], cause error) error {
+	if t, err := r.Find(named.Value); named.Set && err == nil {
+		r.add(t)
+	}
+	return cause
 }
 
 // named resolves the key that Decrypt names. A bare key id also means the foreign key that the ciphertext names.

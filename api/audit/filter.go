@@ -26,6 +26,8 @@ type Filter struct {
 	ErrorCode   string
 	ReadOnly    *bool
 	From, To    time.Time // of eventTime: From <= eventTime < To
+	// AnyCase compares EventName, ErrorCode and UserName without regard to case.
+	AnyCase bool
 
 	Limit  int    // records in a page; default 50
 	Cursor string // Page.Next or Entry.Cursor of an earlier call with the same filter; "" starts with the newest record
@@ -94,6 +96,9 @@ type matcher struct {
 	// hints are byte strings that every matching line contains, so that most lines need not be decoded. Only plain texts make a hint, since
 	// others may be escaped in more than one way.
 	hints [][]byte
+	// lowerHints are the same for the line in lower case, which lower has room for.
+	lowerHints [][]byte
+	lower      []byte
 	// decoded are the bytes of the lines that had to be decoded.
 	decoded int64
 }
@@ -106,6 +111,14 @@ func (m *matcher) cost(read int64) int64 { return read + decodeCost*m.decoded }
 
 func newMatcher(f Filter) *matcher {
 	m := &matcher{f: f}
+	if f.AnyCase {
+		for _, value := range []string{f.EventName, f.ErrorCode, f.UserName} {
+			if value != "" && isPlain(value) {
+				m.lowerHints = append(m.lowerHints, []byte(strings.ToLower(value)+`"`))
+			}
+		}
+		f.EventName, f.ErrorCode = "", ""
+	}
 	for _, value := range []string{f.EventID, f.EventName, f.EventSource, f.AccountID, f.ErrorCode, f.AccessKeyID} {
 		if value != "" && isPlain(value) {
 			m.hints = append(m.hints, []byte(`"`+value+`"`))
@@ -152,7 +165,34 @@ func (m *matcher) hinted(line []byte) bool {
 			return false
 		}
 	}
+	if len(m.lowerHints) > 0 {
+		m.lower = append(m.lower[:0], line...)
+		for i, c := range m.lower {
+			m.lower[i] = lowerCase[c]
+		}
+	}
+	for _, hint := range m.lowerHints {
+		if !bytes.Contains(m.lower, hint) {
+			return false
+		}
+	}
 	return true
+}
+
+// lowerCase maps the letters of ASCII to lower case, and other bytes to themselves.
+var lowerCase = func() (t [256]byte) {
+	for c := range byte(255) {
+		if t[c] = c; 'A' <= c && c <= 'Z' {
+			t[c] += 'a' - 'A'
+		}
+	}
+	t[255] = 255
+	return t
+}()
+
+// isName is like is, for the fields that Filter.AnyCase is about.
+func (m *matcher) isName(want, have string) bool {
+	return is(want, have) || m.f.AnyCase && strings.EqualFold(want, have)
 }
 
 func newEntry(line []byte, t *trailer, v *view) Entry {
@@ -176,10 +216,10 @@ func (m *matcher) inTime(rec []byte) bool {
 
 func (m *matcher) selects(v *view) bool {
 	f, u := &m.f, &v.UserIdentity
-	return is(f.EventID, v.EventID) && is(f.EventName, v.EventName) && is(f.EventSource, v.EventSource) &&
-		is(f.AccountID, v.AccountID) && is(f.ErrorCode, v.ErrorCode) && is(f.AccessKeyID, u.AccessKeyID) &&
+	return is(f.EventID, v.EventID) && m.isName(f.EventName, v.EventName) && is(f.EventSource, v.EventSource) &&
+		is(f.AccountID, v.AccountID) && m.isName(f.ErrorCode, v.ErrorCode) && is(f.AccessKeyID, u.AccessKeyID) &&
 		is(f.Principal, u.ARN, u.PrincipalID, u.Session.Issuer.ARN) &&
-		is(f.UserName, UserName(u.Type, u.UserName, u.ARN)) &&
+		m.isName(f.UserName, UserName(u.Type, u.UserName, u.ARN)) &&
 		(f.ReadOnly == nil || *f.ReadOnly == v.ReadOnly) &&
 		m.resource(v) && m.key(v)
 }

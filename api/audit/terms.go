@@ -34,7 +34,7 @@ func (f *Filter) terms() (list []term) {
 		{termErrorCode, f.ErrorCode}, {termAccessKey, f.AccessKeyID}, {termPrincipal, f.Principal}, {termUserName, f.UserName},
 		{termResource, f.Key}, {termResource, f.ResourceName}, {termResourceType, f.ResourceType},
 	} {
-		if t.value != "" {
+		if t.value != "" && !(f.AnyCase && (t.kind == termEventName || t.kind == termErrorCode || t.kind == termUserName)) {
 			list = append(list, t)
 		}
 	}

@@ -28,6 +28,8 @@ type Operation struct {
 	Input, Output *awsjson.Shape
 	// Request are the members of the input that the record shows.
 	Request *awsjson.Selection
+	// Permission is what the caller needs, if it is not the service and the name of the operation.
+	Permission string
 	// New returns an empty input.
 	New func() any
 	// Do performs the operation for a caller who may.

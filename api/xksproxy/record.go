@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/xks"
 	"github.com/trentkms/trent/internal/pipeline"
 )
@@ -39,4 +40,12 @@ func (x *exchange) Describe(r *pipeline.Request, record *audit.Record, _ any) {
 		about["decidedBy"] = x.decidedBy
 	}
 	record.AdditionalEventData, _ = json.Marshal(about)
+}
+
+// UsedKey implements pipeline.KeyUser.
+func (x *exchange) UsedKey() (*fsm.Key, string) {
+	if x.kms == nil || x.operation != xks.Encrypt && x.operation != xks.Decrypt {
+		return nil, ""
+	}
+	return x.kms, "external key store " + x.store.Name
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/xks"
 	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
 )
 
@@ -39,6 +40,7 @@ type Config struct {
 	Audit   AuditLog
 	Logger  *slog.Logger
 	Metrics *Metrics
+	Usage   *usage.Store // nil for none
 	// Version is the program's.
 	Version string
 	// Fleet describes the HSMs of the region's nodes, at most ten, and says how many nodes there are.
@@ -72,7 +74,7 @@ func New(cfg Config) *Server {
 		cfg.Metrics = NewMetrics()
 	}
 	// The proxy has slots of its own, since AWS KMS cannot wait for other clients. Send counts and logs.
-	p := pipeline.New(pipeline.Config{Service: cfg.Service, Audit: cfg.Audit, Slots: cfg.MaxInFlight, Timeout: timeout})
+	p := pipeline.New(pipeline.Config{Service: cfg.Service, Audit: cfg.Audit, Usage: cfg.Usage, Slots: cfg.MaxInFlight, Timeout: timeout})
 	return &Server{cfg: cfg, pipeline: p, keys: sigv4.NewKeyCache[*fsm.ServedStore](fsm.MaxServedStores)}
 }
 

@@ -57,7 +57,7 @@ var heavyOperator = map[string]heavy{
 	"POST /v1/services":               sends(`{"name":"ssm"}`),
 	"DELETE /v1/services/{name}":      refusedFor("error", ""),
 	"PUT /v1/quotas":                  sends(`{"name":"Aliases per KMS key","value":50}`),
-	"GET /v1/audit":                   sends("?limit=1000&principal=nobody"),
+	"GET /v1/audit":                   sends("?limit=1000&user=root&event=deletekey"),
 	"GET /v1/audit/tail":              sends("?begin=oldest"),
 	"GET /v1/regions":                 refusedFor(alone, ""),
 	"POST /v1/regions/tokens":         refusedFor(alone, `{"region":"eu-west-1"}`),

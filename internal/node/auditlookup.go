@@ -14,6 +14,7 @@ import (
 	"github.com/trentkms/trent/api/cloudtrail"
 	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/region/fault"
 )
 
 // Calls by which nodes read each other's audit logs.
@@ -46,6 +47,7 @@ type auditPage struct {
 	From    string // cursor that the page began with
 	Next    string // cursor or position after the page, "" if nothing is left
 	More    bool   // the node stopped before the end of its log
+	Gaps    []audit.Gap
 }
 
 // auditRecord is a record without the fields that one node's log has added.
@@ -59,6 +61,7 @@ type auditRecord struct {
 // serveAudit lets other nodes read this node's log.
 func (n *Node) serveAudit() {
 	n.serveUses()
+	n.serveUsage()
 	n.members.ServeAtNode(methodAuditSearch, func(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 		var ask auditAsk
 		if err := json.Unmarshal(payload, &ask); err != nil {
@@ -73,7 +76,11 @@ func (n *Node) serveAudit() {
 			return nil, err
 		}
 		page.Trim(auditAnswer)
-		return json.Marshal(auditPage{recordsOf(page.Entries), page.From, page.Next, page.Next != ""})
+		gaps, err := n.ownGaps()
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(auditPage{recordsOf(page.Entries), page.From, page.Next, page.Next != "", gaps})
 	})
 	n.members.ServeAtNode(methodAuditAfter, func(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 		var ask auditAsk
@@ -96,7 +103,13 @@ func (n *Node) serveAudit() {
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(auditPage{recordsOf(entries), ask.After, next.String(), more})
+		var gaps []audit.Gap
+		if ask.After == "" {
+			if gaps, err = n.ownGaps(); err != nil {
+				return nil, err
+			}
+		}
+		return json.Marshal(auditPage{recordsOf(entries), ask.After, next.String(), more, gaps})
 	})
 }
 
@@ -115,12 +128,17 @@ func (n backend) LookupEvents(ctx context.Context, f audit.Filter) (operator.Fou
 	return n.findRecords(ctx, f)
 }
 
-// findOwn finds the records of an account for that account.
+// findOwn finds the records of an account for CloudTrail's LookupEvents. Its answer cannot name a gap, so it fails
+// while a node is silent.
 func (n *Node) findOwn(ctx context.Context, f audit.Filter) ([]json.RawMessage, string, error) {
 	f.Budget = accountBudget
 	found, err := n.findRecords(ctx, f)
 	if errors.Is(err, errCursor) {
 		return nil, "", cloudtrail.ErrCursor
+	}
+	if len(found.Silent) > 0 {
+		return nil, "", fault.Wrap(fault.ServiceUnavailable, fmt.Errorf("nodes did not answer: %v", found.Silent),
+			"A node did not answer, so events would be missing. Try again later, or use 'trent audit events', which shows the rest.")
 	}
 	return found.Records, found.Next, err
 }
@@ -134,6 +152,14 @@ func (n *Node) findRecords(ctx context.Context, f audit.Filter) (operator.FoundR
 		b, err := base64.RawURLEncoding.DecodeString(f.Cursor)
 		if err == nil {
 			err = json.Unmarshal(b, &cursors)
+		}
+		for _, c := range cursors { // a node that refuses its own would count as silent
+			if err == nil && c != "" && c != audit.CursorEnd {
+				_, err = audit.ParsePosition(c)
+			}
+		}
+		if err == nil && cursors == nil {
+			err = errors.New("it is null")
 		}
 		if err != nil {
 			return operator.FoundRecords{}, fmt.Errorf("%w: %w", errCursor, err)
@@ -149,7 +175,7 @@ func (n *Node) findRecords(ctx context.Context, f audit.Filter) (operator.FoundR
 		}
 	}
 	answers, silent := askNodes[auditPage](ctx, n, auditTimeout, methodAuditSearch, asks)
-	out := operator.FoundRecords{Records: []json.RawMessage{}, Silent: silent}
+	out := operator.FoundRecords{Records: []json.RawMessage{}, Silent: silent, Gaps: n.missingNodes(silent), Key: f.Key, Principal: f.Principal}
 	var from []string
 	var pages []audit.Page
 	for _, id := range ids {
@@ -157,12 +183,14 @@ func (n *Node) findRecords(ctx context.Context, f audit.Filter) (operator.FoundR
 		if !ok {
 			continue
 		}
+		out.Gaps = append(out.Gaps, a.Gaps...)
 		p := audit.Page{From: a.From, Next: a.Next}
 		for _, rec := range a.Records {
 			p.Entries = append(p.Entries, audit.Entry{Line: rec.Record, EventID: rec.EventID, EventTime: rec.Time, Cursor: rec.Cursor})
 		}
 		from, pages = append(from, id), append(pages, p)
 	}
+	out.Gaps = audit.GapsWithin(out.Gaps, f.From, f.To)
 	entries, next := audit.Merge(f.Limit, pages)
 	for _, e := range entries {
 		if json.Valid(e.Line) {
@@ -196,11 +224,11 @@ const (
 
 // TailEvents sends the records of all nodes as they are written, one per line, each once, until the
 // reader leaves or the node stops.
-func (n backend) TailEvents(f audit.Filter, fromOldest bool) operator.Stream {
-	return func(w http.ResponseWriter, r *http.Request) { n.tail(w, r, f, fromOldest) }
+func (n backend) TailEvents(f audit.Filter, fromOldest, withGaps bool) operator.Stream {
+	return func(w http.ResponseWriter, r *http.Request) { n.tail(w, r, f, fromOldest, withGaps) }
 }
 
-func (n *Node) tail(w http.ResponseWriter, r *http.Request, f audit.Filter, fromOldest bool) {
+func (n *Node) tail(w http.ResponseWriter, r *http.Request, f audit.Filter, fromOldest, withGaps bool) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(n.serving, cancel)()
@@ -210,13 +238,21 @@ func (n *Node) tail(w http.ResponseWriter, r *http.Request, f audit.Filter, from
 	_ = out.SetWriteDeadline(time.Now().Add(tailWrite))
 	_ = out.Flush()
 	t := &auditTail{node: n, filter: f, at: make(map[string]string), seen: make(map[string]bool)}
-	if !fromOldest {
+	if fromOldest {
+		t.gaps = n.missingNodes(nil)
+	} else {
 		for _, id := range n.members.Nodes() {
 			t.at[id] = audit.CursorEnd
 		}
 	}
 	for ctx.Err() == nil {
 		lines, more := t.next(ctx)
+		for _, g := range audit.GapsWithin(t.gaps, f.From, f.To) {
+			if line, err := json.Marshal(map[string]audit.Gap{"gap": g}); err == nil && withGaps && ctx.Err() == nil {
+				lines = append(append(lines, line...), '\n')
+			}
+		}
+		t.gaps = nil
 		if len(lines) > 0 {
 			_ = out.SetWriteDeadline(time.Now().Add(tailWrite))
 			if _, err := w.Write(lines); err != nil || out.Flush() != nil {
@@ -240,6 +276,8 @@ type auditTail struct {
 	at     map[string]string // positions by node; a node that joins later is read from its beginning
 	seen   map[string]bool
 	order  []string // event ids in seen, oldest first
+	silent map[string]string
+	gaps   []audit.Gap // that the reader has not been told of
 }
 
 // next returns new records, oldest first, and whether there may be more at once. It asks a node that does not answer again later. That
@@ -249,10 +287,16 @@ func (t *auditTail) next(ctx context.Context) (lines []byte, more bool) {
 	for _, id := range t.node.members.Nodes() {
 		asks[id] = auditAsk{t.filter, t.at[id]}
 	}
-	pages, _ := askNodes[auditPage](ctx, t.node, auditTimeout, methodAuditAfter, asks)
+	pages, silent := askNodes[auditPage](ctx, t.node, auditTimeout, methodAuditAfter, asks)
+	for id := range silent {
+		if _, known := t.silent[id]; !known {
+			t.gaps = append(t.gaps, audit.Gap{Reason: audit.GapUnreachable, Node: id})
+		}
+	}
+	t.silent = silent
 	var all []auditRecord
 	for id, p := range pages {
-		t.at[id] = p.Next
+		t.at[id], t.gaps = p.Next, append(t.gaps, p.Gaps...)
 		all = append(all, p.Records...)
 		more = more || p.More || len(p.Records) > 0
 	}

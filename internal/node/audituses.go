@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"slices"
@@ -17,6 +18,22 @@ const methodAuditUses = "audit-uses"
 type usesAsk struct {
 	Key      string
 	From, To time.Time
+	// WithGaps asks for a usesAnswer. Nodes of 0.2.0 send and expect only its list.
+	WithGaps bool
+}
+
+type usesAnswer struct {
+	Uses []audit.Use
+	Gaps []audit.Gap
+}
+
+// UnmarshalJSON also reads the answer of 0.2.0.
+func (a *usesAnswer) UnmarshalJSON(b []byte) error {
+	if bytes.HasPrefix(b, []byte("[")) {
+		return json.Unmarshal(b, &a.Uses)
+	}
+	type plain usesAnswer
+	return json.Unmarshal(b, (*plain)(a))
 }
 
 func (n *Node) serveUses() {
@@ -29,16 +46,32 @@ func (n *Node) serveUses() {
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(uses[:min(len(uses), operator.MaxRecords)])
+		uses = uses[:min(len(uses), operator.MaxRecords)]
+		if !ask.WithGaps {
+			return json.Marshal(uses)
+		}
+		gaps, err := n.ownGaps()
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(usesAnswer{uses, gaps})
 	})
 }
 
 // KeyUses returns who used a key, from the logs of all nodes, latest use first.
 func (n backend) KeyUses(ctx context.Context, f audit.Filter) operator.KeyUses {
-	answers, silent := askNodes[[]audit.Use](ctx, n.Node, auditTimeout, methodAuditUses, toAll(n.Node, usesAsk{f.Key, f.From, f.To}))
-	var all []audit.Use
-	for _, uses := range answers {
-		all = append(all, uses...)
+	answers, silent := askNodes[usesAnswer](ctx, n.Node, auditTimeout, methodAuditUses, toAll(n.Node, usesAsk{f.Key, f.From, f.To, true}))
+	out := operator.KeyUses{Key: f.Key, Silent: silent, Gaps: n.missingNodes(silent)}
+	for _, a := range answers {
+		out.Uses, out.Gaps = append(out.Uses, a.Uses...), append(out.Gaps, a.Gaps...)
+		out.Truncated = out.Truncated || len(a.Uses) == operator.MaxRecords
 	}
-	return operator.KeyUses{Uses: slices.Concat([]audit.Use{}, audit.MergeUses(all, true)), Silent: silent}
+	out.Uses, out.Gaps = slices.Concat([]audit.Use{}, audit.MergeUses(out.Uses, true)), audit.GapsWithin(out.Gaps, f.From, f.To)
+	out.LogBegins = n.regionBegan()
+	for _, g := range out.Gaps {
+		if g.Reason == audit.GapExpired && g.To.After(out.LogBegins) {
+			out.LogBegins = g.To
+		}
+	}
+	return out
 }

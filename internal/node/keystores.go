@@ -99,7 +99,7 @@ func (n *Node) openProxy() *xksproxy.Server {
 	m := xksproxy.NewMetrics()
 	m.Register(n.metrics)
 	return xksproxy.New(xksproxy.Config{
-		Service: n.service, Audit: n.audit, Logger: n.log, Metrics: m, Version: Version, Fleet: n.fleet,
+		Service: n.service, Audit: n.audit, Usage: n.usage, Logger: n.log, Metrics: m, Version: Version, Fleet: n.fleet,
 		Ready: func() bool { return !n.draining.Load() && n.cluster.Healthy() == nil },
 	})
 }

@@ -18,8 +18,6 @@ import (
 
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/audit"
-	"github.com/trentkms/trent/api/cloudtrail"
-	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/api/xksproxy"
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cluster/durable"
@@ -30,6 +28,7 @@ import (
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/soft"
 	"github.com/trentkms/trent/internal/continuous"
+	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/diskmark"
 	"github.com/trentkms/trent/region/federation"
@@ -48,6 +47,7 @@ type Node struct {
 	marks   *diskmark.Keeper // nil if the HSM keeps none
 	marking sync.WaitGroup
 	audit   *audit.Log
+	usage   *usage.Store
 	cluster *cluster.Node
 	service *region.Service
 	server  *api.Server
@@ -144,6 +144,9 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	if n.audit, err = n.openAudit(id); err != nil {
 		return nil, err
 	}
+	if n.usage, err = n.openUsage(); err != nil {
+		return nil, err
+	}
 	machine, err := fsm.New(fsm.Options{
 		Sink: n.inject.Sink(n.sink), SyncSink: n.syncSink, OnApply: n.openShipper(id), OnEvent: n.event, Fatal: n.fatal, Logger: log,
 	})
@@ -209,8 +212,8 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 		Service: n.service, Audit: n.audit, Logger: log, Metrics: m,
 		MaxInFlight: cfg.Limits.MaxInFlight, Timeout: cfg.Limits.Timeout,
 		Quotas: cfg.Limits.Quotas, Lessor: lessor{n.members}, Operator: &api.OperatorAPI{Handler: n.adminHandler(), TrustRoot: cfg.Dev},
-		Services: []*jsonapi.API{cloudtrail.API(n.findOwn)},
-		PassOn:   cfg.Dev || cfg.Federation != nil && cfg.Federation.OneEndpoint,
+		Services: n.auditAPIs(), Usage: n.usage,
+		PassOn: cfg.Dev || cfg.Federation != nil && cfg.Federation.OneEndpoint,
 	})
 	n.proxy = n.openProxy()
 	close(n.opened)
@@ -370,6 +373,9 @@ func (n *Node) Close(ctx context.Context) {
 	}
 	if n.wire != nil {
 		n.logClose("cluster port", n.wire.Close())
+	}
+	if n.usage != nil {
+		n.logClose("usage counts", n.usage.Close())
 	}
 	if n.audit != nil {
 		n.logClose("audit log", n.audit.Close(ctx))

@@ -14,7 +14,7 @@ import (
 var (
 	LookupEvents = row("GET /v1/audit", "LookupEvents", Policy, "audit lookup",
 		func(ctx context.Context, b *Backend, in AuditQuery) (FoundRecords, error) {
-			f, err := in.filter()
+			f, err := in.resolve(ctx, b, false)
 			if err != nil {
 				return FoundRecords{}, err
 			}
@@ -23,29 +23,30 @@ var (
 		})
 	ListKeyUses = row("GET /v1/audit/uses", "ListKeyUses", Policy, "audit uses",
 		func(ctx context.Context, b *Backend, in AuditQuery) (KeyUses, error) {
-			f, err := in.filter()
-			if err == nil && f.Key == "" {
-				err = errkind.Invalid.New("key: give the id or ARN of a key")
+			if in.Key == "" {
+				return KeyUses{}, errkind.Invalid.New("key: give the alias, id or ARN of a key")
 			}
+			f, err := in.resolve(ctx, b, false)
 			if err != nil {
 				return KeyUses{}, err
 			}
 			return b.Node.KeyUses(ctx, f), nil
 		})
 	TailEvents = row("GET /v1/audit/tail", "TailEvents", Policy, "audit tail",
-		func(_ context.Context, b *Backend, in AuditQuery) (Stream, error) {
-			f, err := in.filter()
+		func(ctx context.Context, b *Backend, in AuditQuery) (Stream, error) {
+			f, err := in.resolve(ctx, b, true)
 			if err != nil {
 				return nil, err
 			}
-			return b.Node.TailEvents(f, in.Begin == "oldest"), nil
+			return b.Node.TailEvents(f, in.Begin == "oldest", in.WithGaps), nil
 		})
 )
 
 type auditNode interface {
 	LookupEvents(ctx context.Context, f audit.Filter) (FoundRecords, error)
 	KeyUses(ctx context.Context, f audit.Filter) KeyUses
-	TailEvents(f audit.Filter, fromOldest bool) Stream
+	TailEvents(f audit.Filter, fromOldest, withGaps bool) Stream
+	ResolveNames(ctx context.Context, f audit.Filter, future bool) (audit.Filter, error)
 }
 
 // MaxRecords bounds the records in one response.
@@ -67,6 +68,17 @@ type AuditQuery struct {
 	Limit       string `json:"-" query:"limit"`
 	Cursor      string `json:"-" query:"cursor"` // LookupEvents: Next of the previous response
 	Begin       string `json:"-" query:"begin"`  // TailEvents: "oldest", or else the next new record
+	// WithGaps makes TailEvents send a line {"gap":…} when something is missing.
+	WithGaps bool `json:"-" query:"gaps"`
+}
+
+// resolve returns the filter with the values that records have. future is for a tail.
+func (q *AuditQuery) resolve(ctx context.Context, b *Backend, future bool) (audit.Filter, error) {
+	f, err := q.filter()
+	if err != nil {
+		return f, err
+	}
+	return b.Node.ResolveNames(ctx, f, future)
 }
 
 func (q *AuditQuery) filter() (f audit.Filter, err error) {
@@ -102,6 +114,11 @@ type FoundRecords struct {
 	Next string `json:"next,omitempty"`
 	// Silent are the nodes that did not answer, with the reason. Records that only they have are missing.
 	Silent map[string]string `json:"silent,omitempty"`
+	// Gaps are all that the answer leaves out, silent nodes included.
+	Gaps []audit.Gap `json:"gaps,omitempty"`
+	// Key and Principal are what the query's names were resolved to.
+	Key       string `json:"key,omitempty"`
+	Principal string `json:"principal,omitempty"`
 }
 
 // KeyUses is the answer of GET /v1/audit/uses.
@@ -109,4 +126,12 @@ type KeyUses struct {
 	Uses []audit.Use `json:"uses"`
 	// Silent are the nodes that did not answer, with the reason. Uses that only they have recorded are missing.
 	Silent map[string]string `json:"silent,omitempty"`
+	// Gaps are all that the answer leaves out, silent nodes included.
+	Gaps []audit.Gap `json:"gaps,omitempty"`
+	// Key is what the query's name was resolved to.
+	Key string `json:"key,omitempty"`
+	// LogBegins is the time since which every node that answered has all its records.
+	LogBegins time.Time `json:"logBegins,omitzero"`
+	// Truncated says that a node has more than MaxRecords rows, of which it sent the latest.
+	Truncated bool `json:"truncated,omitempty"`
 }

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/throttle"
+	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/shape"
@@ -38,6 +39,7 @@ type Config struct {
 	}
 	Logger  *slog.Logger // nil for none
 	Metrics *Metrics     // nil for none
+	Usage   *usage.Store // nil for none
 	// Slots bounds the authenticated requests in flight, and apart from them those that wait to be
 	// authenticated.
 	Slots int
@@ -200,6 +202,7 @@ func (r *Request) respond() {
 	defer responseBuffers.wipe(buf)
 	*buf = r.protocol.Encode(r, *buf)
 	r.p.cfg.Metrics.served(r, len(*buf)+r.Streamed)
+	r.count()
 	r.logFailure()
 	r.protocol.Send(r, *buf)
 }

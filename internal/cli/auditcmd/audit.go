@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/internal/auditsearch"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/terminal"
@@ -19,7 +21,8 @@ import (
 
 // Command returns trent audit.
 func Command() *cobra.Command {
-	return cli.Group("audit", "Read and verify audit logs", auditVerifyCommand(), auditSearchCommand(), auditLookupCommand(), auditUsesCommand(), auditTailCommand())
+	return cli.Group("audit", "Read and verify audit logs", auditVerifyCommand(), auditSearchCommand(), auditLookupCommand(), auditUsesCommand(), auditTailCommand(),
+		auditEventsCommand(), auditUsageCommand())
 }
 
 // verified is the result of a verification with --format json.
@@ -89,15 +92,27 @@ func auditSearchCommand() *cobra.Command {
 			if f.Limit < 1 {
 				return exit.Usage(fmt.Errorf("--limit is %d; it is at least 1", f.Limit))
 			}
-			page, err := audit.Search(cmd.Context(), args[0], f)
+			if end, err := audit.End(args[0]); err != nil || end == (audit.Position{}) {
+				return errors.Join(err, node.NoLogError(args[0]))
+			}
+			names := auditsearch.Resolver{Events: node.EventNames(), Find: auditsearch.InDirectory(args[0]), Pages: math.MaxInt}
+			resolved, err := names.Resolve(cmd.Context(), f)
 			if err != nil {
 				return err
 			}
-			if len(page.Entries) == 0 {
-				if end, err := audit.End(args[0]); err != nil || end == (audit.Position{}) {
-					return errors.Join(err, node.NoLogError(args[0]))
-				}
+			page, err := audit.Search(cmd.Context(), args[0], resolved)
+			if err != nil {
+				return err
 			}
+			gaps, err := audit.Gaps(args[0])
+			if err != nil {
+				return err
+			}
+			told := notes{to: cmd.ErrOrStderr()}
+			told.resolved(f.Key, resolved.Key)
+			told.resolved(f.Principal, resolved.Principal)
+			defer told.limited(page.Next != "")
+			defer told.gaps(gaps, nil)
 			for _, e := range page.Entries {
 				if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\n", e.Line); err != nil {
 					return err
@@ -107,9 +122,9 @@ func auditSearchCommand() *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.Key, "key", "", "key id or key ARN")
-	flags.StringVar(&f.EventName, "event", "", "event name, such as Decrypt")
-	flags.StringVar(&f.Principal, "principal", "", "ARN or user name of the caller")
+	flags.StringVar(&f.Key, "key", "", keyHelp)
+	flags.StringVar(&f.EventName, "event", "", eventHelp)
+	flags.StringVar(&f.Principal, "principal", "", principalHelp)
 	flags.StringVar(&f.EventID, "event-id", "", "event id")
 	flags.IntVar(&f.Limit, "limit", 50, "maximum number of records")
 	return cmd

@@ -51,7 +51,7 @@ func TestVerifyVerdict(t *testing.T) {
 			}
 		}
 	}
-	if out, err := run("search", "--event", "Nothing", dir); err != nil || out != "" {
+	if out, err := run("search", "--event", "Sign", dir); err != nil || out != "" {
 		t.Errorf("a search that finds nothing: %v, %s", err, out)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.jsonl"))

@@ -42,14 +42,17 @@ func TestAuditLookupAndTail(t *testing.T) {
 	}{
 		{[]string{"--event", "DescribeKey", "--limit", "1000"}, calls}, {[]string{"--event", "DescribeKey", "--limit", "120"}, 120},
 		{[]string{"--key", *key.KeyMetadata.KeyId, "--event", "CreateKey"}, 1}, {[]string{"--principal", "arn:aws:iam::111122223333:root", "--event", "CreateKey"}, 1},
-		{[]string{"--event", "DescribeKey", "--from", "2999-01-01T00:00:00Z"}, 0}, {[]string{"--user", "nobody"}, 0},
+		{[]string{"--event", "DescribeKey", "--from", "2999-01-01T00:00:00Z"}, 0}, {[]string{"--event", "Sign"}, 0},
 	} {
 		out, err := s.Trent(s.ID, s.Secret, append([]string{"audit", "lookup"}, c.args...)...)
-		if got := strings.Count(out, "\n"); err != nil || got != c.want {
+		if got := strings.Count(out, "}\n"); err != nil || got != c.want {
 			t.Errorf("%v: %d records, want %d, %v", c.args, got, c.want, err)
 		}
 		ids := map[string]bool{}
 		for line := range strings.Lines(out) {
+			if strings.HasPrefix(line, "Stopped at --limit") {
+				continue
+			}
 			var r struct{ EventID string }
 			if err := json.Unmarshal([]byte(line), &r); err != nil || ids[r.EventID] {
 				t.Errorf("%v: a record twice, or none: %v in %s", c.args, err, line)

@@ -2,7 +2,9 @@ package auditcmd
 
 import (
 	"bufio"
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
@@ -27,11 +30,11 @@ func (f *auditFlags) add(cmd *cobra.Command) {
 	f.admin.Add(cmd)
 	_ = cmd.Flags().MarkHidden("format") // records are JSON, one per line
 	flags := cmd.Flags()
-	flags.StringVar(&f.query.Key, "key", "", "key id or key ARN")
-	flags.StringVar(&f.query.EventName, "event", "", "event name, such as Decrypt")
+	flags.StringVar(&f.query.Key, "key", "", keyHelp)
+	flags.StringVar(&f.query.EventName, "event", "", eventHelp)
 	flags.StringVar(&f.query.EventSource, "source", "", "event source, such as kms.amazonaws.com")
 	flags.StringVar(&f.query.EventID, "event-id", "", "event id")
-	flags.StringVar(&f.query.Principal, "principal", "", "ARN of the caller, or of the role behind a session")
+	flags.StringVar(&f.query.Principal, "principal", "", principalHelp)
 	flags.StringVar(&f.query.UserName, "user", "", "user name, session name, or root")
 	flags.StringVar(&f.query.AccessKeyID, "access-key-id", "", "access key id of the caller")
 	flags.StringVar(&f.query.AccountID, "account", "", "account that the record belongs to")
@@ -51,22 +54,24 @@ func auditLookupCommand() *cobra.Command {
 			if limit < 1 {
 				return exit.Usage(fmt.Errorf("--limit is %d; it is at least 1", limit))
 			}
+			told := notes{to: cmd.ErrOrStderr()}
 			for {
 				f.query.Limit = strconv.Itoa(min(limit, 100))
 				page, err := operator.LookupEvents.Call(cmd.Context(), &f.admin, f.query)
 				if err != nil {
 					return err
 				}
+				told.resolved(f.query.Key, page.Key)
+				told.resolved(f.query.Principal, page.Principal)
 				for _, r := range page.Records {
 					if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\n", r); err != nil {
 						return err
 					}
 				}
-				for id, why := range page.Silent {
-					_ = terminal.Say(cmd.ErrOrStderr(), "node %s did not answer; records that only it has are missing: %s\n", id, why)
-				}
+				told.gaps(page.Gaps, page.Silent)
 				if limit -= len(page.Records); limit <= 0 || page.Next == "" {
-					return nil
+					told.limited(page.Next != "")
+					return told.err()
 				}
 				f.query.Cursor = page.Next
 			}
@@ -88,12 +93,13 @@ func auditTailCommand() *cobra.Command {
 			if oldest {
 				f.query.Begin = "oldest"
 			}
+			f.query.WithGaps = true
 			from, err := operator.TailEvents.Open(cmd.Context(), &f.admin, f.query)
 			if err != nil {
 				return err
 			}
 			defer func() { _ = from.Close() }()
-			_, err = io.Copy(cmd.OutOrStdout(), bufio.NewReader(from))
+			err = follow(bufio.NewReader(from), cmd.OutOrStdout(), cmd.ErrOrStderr())
 			if cmd.Context().Err() != nil || errors.Is(err, context.Canceled) {
 				return nil // the reader has stopped
 			}
@@ -103,4 +109,27 @@ func auditTailCommand() *cobra.Command {
 	f.add(cmd)
 	cmd.Flags().BoolVar(&oldest, "oldest", false, "begin with the oldest record instead of the next new one")
 	return cmd
+}
+
+// follow copies the records of a tail to out, and tells of its gaps on notes.
+func follow(from *bufio.Reader, out, notes io.Writer) error {
+	for {
+		line, err := from.ReadBytes('\n')
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		var note struct{ Gap audit.Gap }
+		switch {
+		case err != nil:
+		case !bytes.HasPrefix(line, []byte(`{"gap":`)) || json.Unmarshal(line, &note) != nil:
+			_, err = out.Write(line)
+		case note.Gap.Reason == audit.GapUnreachable:
+			err = terminal.Say(notes, "Node %s does not answer. Its records will follow when it does.\n", note.Gap.Node)
+		default:
+			err = terminal.Say(notes, "%s\n", note.Gap.String())
+		}
+		if err != nil {
+			return err
+		}
+	}
 }
