@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 
@@ -167,9 +168,9 @@ func (op *Operation) isDryRun(in region.Input) bool {
 
 // Answer returns the error with which the operation answers a fault. One kind is not in the model: an operation that uses a key may need a
 // mechanism that the HSM, or strict FIPS mode, lacks. No declared exception tells a client that the fault is neither in its request nor
-// transient.
+// transient. Nor does every operation that stores something declare LimitExceededException.
 func (r *Row) Answer(e *fault.Error) *fault.Error {
-	if e.Code == fault.UnsupportedOperationException && r.Usage != "" {
+	if e.Code == fault.UnsupportedOperationException && r.Usage != "" || errors.Is(e, region.ErrStorageFull) {
 		return e
 	}
 	return e.Within(r.Errors)

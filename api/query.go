@@ -237,6 +237,9 @@ var renamed = map[fault.Code]iamfault.Error{
 
 // Translate implements pipeline.Protocol: an error of IAM stays as it is.
 func (x *queryExchange) Translate(_ *pipeline.Request, err error) pipeline.Outcome {
+	if errors.Is(err, region.ErrStorageFull) {
+		err = iamfault.LimitExceeded("%s", fault.From(err).Message)
+	}
 	if e, own := errors.AsType[*iamfault.Error](err); own {
 		return pipeline.Outcome{Status: e.Status, Code: e.Name, AuditCode: e.Name, Message: e.Message, Err: e}
 	}

@@ -131,7 +131,9 @@ func (x *regionExchange) Perform(ctx context.Context, r *pipeline.Request) (any,
 		return nil, err
 	}
 	r.OmitRecord() // the change that follows writes v.Record
-	if err := x.srv.service.Consent(ctx, &r.Call, x.from, x.proven, x.q, v); err != nil {
+	if err := x.srv.service.Consent(ctx, &r.Call, x.from, x.proven, x.q, v); errors.Is(err, region.ErrStorageFull) {
+		return nil, err
+	} else if err != nil {
 		return nil, fault.Unavailable(errors.New(err.Error())) // no retry here: the other region asks again
 	}
 	return v, nil

@@ -34,6 +34,7 @@ func goldenCommands() []Command {
 		&TermStart{"node-1"},
 		&InitRegion{Region{ClusterID: "cluster-1", Name: "us-east-1", Partition: "aws", CreatedAt: 1010, AuditKey: &material, HoldUntil: 1012}, quotas, account, access, domain},
 		&SetQuotas{quotas},
+		&SetStorageLimit{"111122223333", 256},
 		&PutAccount{account},
 		&PutAccessKey{access},
 		&DeleteAccessKey{"AKIA1"},

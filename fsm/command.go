@@ -116,6 +116,8 @@ const (
 	Conflict Code = 2
 	// NotReady: the region is not initialized, or already is (InitRegion).
 	NotReady Code = 3
+	// Full: the command would take stored bytes beyond a limit. Detail is AccountFull or RegionFull.
+	Full Code = 4
 )
 
 // Result is the outcome of one command. It is the same on every node.

@@ -26,6 +26,7 @@ func checkInvariants(t *testing.T, s *State) {
 		t.Errorf("%d active domain key versions", active)
 	}
 	checkDomains(t, s)
+	checkStored(t, s)
 	var all []*Key
 	for account := range s.Accounts("") {
 		customer := 0

@@ -73,6 +73,7 @@ var schema = sync.OnceValue(func() *schemata {
 		tableOf(tableOperatorKeys, index(indexID, (*OperatorKey).primary)),
 		tableOf(tablePendingActs, index(indexID, (*PendingAct).primary)),
 		tableOf(tableAccountLimits, index(indexID, (*AccountLimits).primary)),
+		tableOf(tableStorageLimits, index(indexID, (*StorageLimit).primary)),
 		tableOf(tableCredentialUses, index(indexID, (*CredentialUse).primary)),
 		tableOf(tableKeyStores, index(indexID, (*KeyStore).primary)),
 		tableOf(tableServedStores, index(indexID, (*ServedStore).primary), index(indexPath, (*ServedStore).byPath)),

@@ -89,6 +89,7 @@ func commandRows() []commandRow {
 		command(applyTermStart, initial, forgotten),
 		command(applyInitRegion, initial, forgotten),
 		command(applySetQuotas),
+		command(applySetStorageLimit, forgotten, since(LevelStorage)),
 		command(applyPutAccount, identity),
 		command(applyPutAccessKey, forgotten, identity),
 		command(applyDeleteAccessKey, forgotten, identity),

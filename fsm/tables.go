@@ -13,10 +13,14 @@ import (
 type tables struct {
 	indexes []*btree.Map[string, any] // by their places in the schema
 	mine    []bool                    // those that a draft has copied and may change; nil for tables that are no draft
+
+	stored      *btree.Map[string, int64] // the sizes of all owned rows, by account
+	storedTotal int64
+	storedMine  bool // as mine
 }
 
 func newTables() *tables {
-	t := &tables{indexes: make([]*btree.Map[string, any], schema().places)}
+	t := &tables{indexes: make([]*btree.Map[string, any], schema().places), stored: new(btree.Map[string, int64])}
 	for i := range t.indexes {
 		t.indexes[i] = new(btree.Map[string, any])
 	}
@@ -25,7 +29,9 @@ func newTables() *tables {
 
 // draft returns tables that can be changed. Those it was made of stay as they are.
 func (t *tables) draft() *tables {
-	return &tables{slices.Clone(t.indexes), make([]bool, len(t.indexes))}
+	return &tables{
+		indexes: slices.Clone(t.indexes), mine: make([]bool, len(t.indexes)), stored: t.stored, storedTotal: t.storedTotal,
+	}
 }
 
 // compact gives back the room that indexes of a draft waste after they were filled in order: half of every node, since a node that is full is
@@ -38,7 +44,36 @@ func (t *tables) compact() {
 }
 
 // finish ends a draft: it does not change any more.
-func (t *tables) finish() *tables { return &tables{indexes: t.indexes} }
+func (t *tables) finish() *tables {
+	return &tables{indexes: t.indexes, stored: t.stored, storedTotal: t.storedTotal}
+}
+
+// storedBytes returns the size of an account's rows, or of all for StorageOfRegion.
+func (t *tables) storedBytes(scope string) int64 {
+	if scope == StorageOfRegion {
+		return t.storedTotal
+	}
+	bytes, _ := t.stored.Get(scope)
+	return bytes
+}
+
+// count adds a row to the stored bytes of its account, or with sign -1 takes it off.
+func (t *tables) count(row any, sign int64) {
+	r, ok := row.(owned)
+	if !ok {
+		return
+	}
+	if !t.storedMine {
+		t.stored, t.storedMine = t.stored.Copy(), true
+	}
+	by := sign * int64(r.size())
+	t.storedTotal += by
+	if bytes := t.storedBytes(r.owner()) + by; bytes != 0 {
+		t.stored.Set(r.owner(), bytes)
+	} else {
+		t.stored.Delete(r.owner())
+	}
+}
 
 // change returns an index of a draft to be changed.
 func (t *tables) change(place int) *btree.Map[string, any] {
@@ -76,6 +111,8 @@ func (t *tables) put(s *tableSchema, key []byte, row any, set func(*btree.Map[st
 	}
 	text := string(key)
 	old, _ := set(t.change(s.first), text, row)
+	t.count(row, 1)
+	t.count(old, -1)
 	if shared, ok := row.(sharing); ok && old != row {
 		shared.share(text)
 	}
@@ -113,6 +150,7 @@ func (t *tables) delete(table string, row any) error {
 	if old == nil {
 		return fmt.Errorf("fsm: table %s has no row to delete", table)
 	}
+	t.count(old, -1)
 	for i := range s.indexes {
 		if key, err = s.indexes[i].key(old); err != nil {
 			return err

@@ -205,6 +205,11 @@ func (t *tx) judge(row *commandRow, c *Command) outcome {
 		return out
 	}
 	out := row.apply(t, c.Body)
+	if out.ok() {
+		if full := t.charge(c.Body); !full.ok() {
+			return full
+		}
+	}
 	if out.ok() && row.identity && t.d.region != nil && t.d.region.SharedFrom != 0 {
 		t.event(EventIdentities, "", "", nil)
 	}

@@ -29,6 +29,9 @@ func (s *Service) Consent(ctx context.Context, c *Call, from string, proven bool
 		return err
 	}
 	res, err := s.cfg.Cluster.Propose(ctx, cmd)
+	if err == nil && res.Code == fsm.Full {
+		return storageFault(c.State, q.Account, res)
+	}
 	if err == nil && res.Code != fsm.OK {
 		err = StateRefused(res)
 	}

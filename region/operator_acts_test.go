@@ -109,7 +109,7 @@ func TestOperatorActs(t *testing.T) {
 	if err != nil || len(rails) != fsm.MaxGuardrails || rails[0].Name != policy.FullAWSAccess || rails[1].Name != "no-deletion" || rails[1].Document != deny {
 		t.Errorf("guard rails %+v, %v", rails, err)
 	}
-	for account, want := range map[string]string{"": "[7 50 10000000 50 32768 25]", labAccount: "[7 3 10000000 50 32768 25]"} {
+	for account, want := range map[string]string{"": "[7 50 10000000 50 32768 25 0 0]", labAccount: "[7 3 10000000 50 32768 25 0 0]"} {
 		quotas, err := s.ResourceQuotas(ctx, account)
 		var values []int
 		for _, q := range quotas {

@@ -56,12 +56,12 @@ func (s *Service) ResourceQuotas(ctx context.Context, account string) ([]Resourc
 	for i, r := range resourceQuotas {
 		list[i] = ResourceQuota{r.name, *r.value(&q), r.adjustable}
 	}
-	return list, nil
+	return append(list, storageQuotas(st, account)...), nil
 }
 
 // IsResourceQuota reports whether a name is that of a resource quota, in any case.
 func IsResourceQuota(name string) bool {
-	return slices.ContainsFunc(resourceQuotas, func(r quotaRow) bool { return strings.EqualFold(r.name, name) })
+	return isStorageQuota(name) || slices.ContainsFunc(resourceQuotas, func(r quotaRow) bool { return strings.EqualFold(r.name, name) })
 }
 
 // adjustable finds a quota that can be set to a value.
@@ -83,6 +83,9 @@ func adjustable(name string, value int) (quotaRow, error) {
 // SetResourceQuota sets an adjustable quota for every account of the region that has none of its own. A quota below what already exists
 // removes nothing, but refuses new resources.
 func (s *Service) SetResourceQuota(ctx context.Context, name string, value int) error {
+	if isStorageQuota(name) {
+		return s.setStorageQuota(ctx, "", name, &value)
+	}
 	r, err := adjustable(name, value)
 	if err != nil {
 		return err
@@ -100,6 +103,9 @@ func (s *Service) SetResourceQuota(ctx context.Context, name string, value int) 
 
 // SetAccountQuota sets an adjustable quota for one account; with nil the region's applies again.
 func (s *Service) SetAccountQuota(ctx context.Context, account, name string, value *int) error {
+	if isStorageQuota(name) && account != "" {
+		return s.setStorageQuota(ctx, account, name, value)
+	}
 	next := 1 // any that is possible
 	if value != nil {
 		next = *value

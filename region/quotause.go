@@ -15,6 +15,7 @@ func (s *Service) QuotaUses(ctx context.Context) (map[string]QuotaUse, error) {
 		return nil, err
 	}
 	uses := make(map[string]QuotaUse, len(resourceQuotas))
+	uses[QuotaStoredPerAccount], uses[QuotaStoredPerRegion] = StorageUses(st)
 	for a := range st.Accounts("") {
 		for _, q := range resourceQuotas {
 			if q.used == nil && a.KeyCount > uses[q.name].Most {

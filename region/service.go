@@ -1,6 +1,7 @@
 package region
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -236,6 +237,8 @@ func (s *Service) Propose(ctx context.Context, c *Call, body fsm.Body, out any) 
 		return res, nil
 	case fsm.Stale, fsm.Conflict:
 		return res, &RetryError{Index: res.Index, Detail: res.Detail}
+	case fsm.Full:
+		return res, storageFault(c.State, cmp.Or(c.Targets[0].Account, c.Caller.Account), res)
 	default:
 		return res, fault.Unavailable(fmt.Errorf("the state refused the change: code %d, %s", res.Code, res.Detail))
 	}

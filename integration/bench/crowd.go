@@ -49,6 +49,11 @@ func openCrowd(ctx context.Context, m *member, like string) (*crowd, error) {
 		quotas.KeysPerAccount = 1 << 29
 		err = c.propose(ctx, &fsm.SetQuotas{Quotas: quotas})
 	}
+	for _, scope := range []string{fsm.StorageOfAccounts, fsm.StorageOfRegion} {
+		if err == nil {
+			err = c.propose(ctx, &fsm.SetStorageLimit{Scope: scope})
+		}
+	}
 	if err != nil {
 		_ = n.Close()
 		return nil, err

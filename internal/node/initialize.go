@@ -17,9 +17,13 @@ func (n *Node) Initialize(ctx context.Context, account, accessKeyID string, secr
 	if err := n.waitForLeadership(ctx); err != nil {
 		return err
 	}
-	return n.service.Initialize(ctx, region.InitConfig{
+	err := n.service.Initialize(ctx, region.InitConfig{
 		ClusterID: n.cluster.Identity().ClusterID, Account: account, AccessKeyID: accessKeyID, Secret: shape.NewSecret(secret),
 	})
+	if err != nil {
+		return err
+	}
+	return n.service.LimitStorage(ctx)
 }
 
 // waitForLeadership waits until this node leads: a region is created by its first and only node.

@@ -62,6 +62,7 @@ func registerNodeMetrics(n *Node) {
 			func() float64 { return float64(n.saved.Load()) })
 	}
 	n.metrics.MustRegister(&n.certificates, reachedHSMs{n}, riskCollector{n})
+	n.metrics.MustRegister(storageCollector{n.cluster.State})
 	n.metrics.MustRegister(newExpiryCollector(n.cfg.Region, n.cluster.State, n.service.Now))
 	n.metrics.MustRegister(&raftCollector{status: n.cluster.Status, metrics: raftMetrics()})
 	if n.regions != nil {

@@ -29,6 +29,8 @@ var riskTable = []risk{
 		"Add nodes until there are three: 'trent operator join-token create', then 'trent operator join' on each."},
 	{"even_voters", ofRegion, (*Node).evenVoters,
 		"Add a node: 'trent operator join-token create', then 'trent operator join' on the new one."},
+	{"no_storage_limit", ofRegion, (*Node).noStorageLimit,
+		"Set both quotas with 'trent operator quotas set'. Nodes need three times the region's limit in memory, plus 512 MiB."},
 	{"pin_beside_token", ofNode, (*Node).pinBesideToken,
 		"Seal the node with its TPM ('trent operator seal change'), or keep a copy of the PIN elsewhere and supply it from another file system."},
 	{"plain_http", ofNode, (*Node).plainHTTP,

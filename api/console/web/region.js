@@ -114,6 +114,6 @@ function snapshots(nodes) {
  */
 function used({ InUse, InUseBy = '', Value }) {
   if (InUse === undefined) return '–';
-  const figure = InUse > 0.8 * Value ? badge(number(InUse), 'warn') : number(InUse);
+  const figure = Value > 0 && InUse > 0.8 * Value ? badge(number(InUse), 'warn') : number(InUse);
   return /:key\//.test(InUseBy) ? h('a', { href: `#/key/${InUseBy.replace(/^.*\//, '')}`, title: 'Show this key' }, figure) : figure;
 }

@@ -17,7 +17,12 @@ func TestQuotasCommand(t *testing.T) {
 	if err != nil || !strings.Contains(out, "KMS keys                         100000") || !strings.Contains(out, "On-demand rotations per KMS key") {
 		t.Errorf("%v\n%s", err, out)
 	}
-	for _, args := range [][]string{{"Key policy document size", "1"}, {"KMS keys", "0"}, {"KMS locks", "5"}, {"KMS keys", "many"}} {
+	for _, want := range []string{"Stored MiB per account           256", "Stored MiB per Region            512"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the quotas of a new region lack %q:\n%s", want, out)
+		}
+	}
+	for _, args := range [][]string{{"Key policy document size", "1"}, {"Stored MiB per Region", "0"}, {"Stored MiB per Region", "9", "--account", s.File.Account}, {"KMS keys", "0"}, {"KMS locks", "5"}, {"KMS keys", "many"}} {
 		if out, err := s.Trent(s.ID, s.Secret, append([]string{"operator", "quotas", "set"}, args...)...); err == nil {
 			t.Errorf("%v is accepted: %s", args, out)
 		}
