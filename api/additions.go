@@ -7,15 +7,15 @@ import (
 	"github.com/trentkms/trent/region/keystate"
 )
 
-// Additions returns the operations that AWS's API model does not have, ordered by name. They are for questions that AWS's operations cannot
-// answer well for many keys, and are called like the others. The caller must not change the slice.
+// Additions returns the operations that AWS's API model does not have: for secrets, and for questions that AWS's operations cannot
+// answer well for many keys. They are called like the others. The caller must not change the slice.
 var Additions = sync.OnceValue(func() []*Operation {
-	return []*Operation{
+	return append(secretOperations(),
 		define(Row{
 			Name: "SearchKeys", Class: Read,
 			States:  keystate.Keyless,
 			Errors:  []fault.Code{fault.DependencyTimeoutException, fault.KMSInternalException, fault.InvalidMarkerException},
 			Request: []string{"Text", "Filters", "MatchAny", "SortBy", "Descending", "WithLastUsage", "Limit", "Marker"},
 		}, service.SearchKeys),
-	}
+	)
 })

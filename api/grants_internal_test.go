@@ -41,7 +41,7 @@ func TestGrantOperationsAgree(t *testing.T) {
 		if ops, err := policy.ParseGrantOperations([]string{name}); err != nil || !slices.Equal(ops.Names(), []string{name}) {
 			t.Errorf("the policy engine reads %s as %v, %v", name, ops.Names(), err)
 		}
-		if byPermission()[name] == nil {
+		if byPermission()[name] == nil && !policy.OnSecrets(name) {
 			t.Errorf("no operation has the permission %s", name)
 		}
 	}
@@ -65,7 +65,7 @@ func TestSuits(t *testing.T) {
 	} {
 		allowed := strings.Fields(tt.ops + " " + always)
 		for _, op := range region.GrantOperation("").Enum() {
-			if got, want := suits(op, tt.spec, tt.usage), slices.Contains(allowed, op); got != want {
+			if got, want := suits(op, tt.spec, tt.usage), slices.Contains(allowed, op) || policy.OnSecrets(op) && tt.spec == "SYMMETRIC_DEFAULT"; got != want {
 				t.Errorf("%s %s %s: %v", tt.spec, tt.usage, op, got)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/region/policy"
 	"github.com/trentkms/trent/region/shape"
 )
 
@@ -165,6 +166,9 @@ func (w *walker) structure(path, name string, members []awsjson.Member) {
 	for _, member := range members {
 		at := path + "." + member.Name
 		typeName, ok := want.Members[member.Name]
+		if !ok && !w.input && member.Name == "SecretCount" { // Trent's own, and absent for keys without secrets
+			continue
+		}
 		if !ok {
 			w.t.Errorf("%s is not in the model's %s", at, name)
 			continue
@@ -238,6 +242,7 @@ func (w *walker) constraint(at, typeName string, want *modelShape, member *awsjs
 
 // enum compares values as sets: messages list them in the service's own order.
 func (w *walker) enum(at string, want, got []string) {
+	got = slices.DeleteFunc(slices.Clone(got), policy.OnSecrets) // grant operations that are Trent's own
 	if !slices.Equal(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got))) {
 		w.t.Errorf("%s: values %v, in the model %v", at, got, want)
 	}

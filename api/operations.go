@@ -102,6 +102,9 @@ func RowOf(operation string) *Row { return rows()[operation] }
 
 // suits reports whether the operation of a permission works with keys of a spec and usage.
 func suits(permission string, spec shape.KeySpec, usage shape.KeyUsageType) bool {
+	if policy.OnSecrets(permission) {
+		return spec == shape.KeySpecSymmetricDefault
+	}
 	row := byPermission()[permission]
 	return row != nil && row.Suits(spec, usage)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/secrets"
 	"github.com/trentkms/trent/region/policy"
 )
 
@@ -28,7 +29,10 @@ func permissionTable(t *testing.T) string {
 	}
 	var lines []line
 	add := func(action string, resource policy.ResourceType, flags, conditions string) {
-		text := fmt.Sprintf("{Action: %q, Resource: %s%s", "kms:"+action, resourceTypes[resource], flags)
+		if !policy.OnSecrets(action) {
+			action = "kms:" + action
+		}
+		text := fmt.Sprintf("{Action: %q, Resource: %s%s", action, resourceTypes[resource], flags)
 		if conditions != "" {
 			text += ", Keys: " + keySet(conditions)
 		}
@@ -59,6 +63,13 @@ func permissionTable(t *testing.T) string {
 		for _, p := range op.Further {
 			add(cmp.Or(p.Name, op.Name), p.Resource, "", p.Conditions)
 		}
+	}
+	for _, action := range secrets.Actions() {
+		flags := ", KeyPolicy: true, CrossAccount: true"
+		if fsm.GrantOpNamed(string(action)) != 0 {
+			flags += ", Grant: true"
+		}
+		add(string(action), policy.ResourceKey, flags, "OfKey OfContext RequestAlias")
 	}
 	slices.SortFunc(lines, func(a, b line) int {
 		return cmp.Or(strings.Compare(a.action, b.action), cmp.Compare(a.resource, b.resource))

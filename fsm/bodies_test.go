@@ -123,6 +123,7 @@ func goldenCommands() []Command {
 		}, 20},
 		&LastCredentialUses{[]CredentialUse{{"AKIA1", 1028, "kms"}}},
 	)
+	bodies = append(bodies, goldenSecretBodies()...)
 	bodies = append(bodies, goldenStoreBodies(key)...)
 	bodies = append(bodies, goldenClusterBodies(key)...)
 	commands := make([]Command, len(bodies))

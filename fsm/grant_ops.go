@@ -27,7 +27,10 @@ const (
 
 	// initialGrantOps are those that every version knows.
 	initialGrantOps = GrantDeriveSharedSecret<<1 - 1
-	allGrantOps     = GrantDecapsulate<<1 - 1
+	keyGrantOps     = GrantDecapsulate<<1 - 1
+	// GrantSecretOps are the operations on the secrets of a keyring, from LevelSecrets on.
+	GrantSecretOps          = allGrantOps &^ keyGrantOps
+	allGrantOps    GrantOps = 1<<len(grantOpNames) - 1
 )
 
 // grantOpNames are the operations' names in the API, in the order of their bits. It is the order in which AWS lists them.
@@ -35,6 +38,8 @@ var grantOpNames = [...]string{
 	"Decrypt", "Encrypt", "GenerateDataKey", "GenerateDataKeyWithoutPlaintext", "ReEncryptFrom", "ReEncryptTo", "Sign", "Verify", "GetPublicKey",
 	"CreateGrant", "RetireGrant", "DescribeKey", "GenerateDataKeyPair", "GenerateDataKeyPairWithoutPlaintext", "GenerateMac", "VerifyMac",
 	"DeriveSharedSecret", "Encapsulate", "Decapsulate",
+	"secrets:CreateSecret", "secrets:DescribeSecret", "secrets:DestroySecret", "secrets:GetSecretValue", "secrets:ListSecrets",
+	"secrets:PutSecretValue", "secrets:UpdateSecret", "secrets:UseSecret",
 }
 
 // GrantOpNamed returns the grant operation of a name, 0 if no grant can allow it.

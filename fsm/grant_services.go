@@ -22,6 +22,9 @@ func (CreateServiceGrant) Kind() Kind { return KindCreateServiceGrant }
 
 // NewGrant is the command that adds a grant: the one that the oldest version can read.
 func NewGrant(g Grant) Body {
+	if g.Operations&GrantSecretOps != 0 {
+		return &CreateSecretGrant{g}
+	}
 	if g.initial() {
 		return &CreateGrant{g}
 	}
@@ -40,7 +43,7 @@ func (c *CreateServiceGrant) check() error {
 	if len(c.Grant.SourceARN) > maxARN {
 		return errors.New("the source ARN of a grant is too long")
 	}
-	return c.Grant.check(allGrantOps)
+	return c.Grant.check(keyGrantOps)
 }
 
 func applyCreateServiceGrant(t *tx, c *CreateServiceGrant) outcome {

@@ -27,6 +27,7 @@ func checkInvariants(t *testing.T, s *State) {
 	}
 	checkDomains(t, s)
 	checkStored(t, s)
+	checkSecrets(t, s)
 	var all []*Key
 	for account := range s.Accounts("") {
 		customer := 0

@@ -165,6 +165,8 @@ func applyCreateKey(t *tx, c *CreateKey) outcome {
 		return stale("the key id is taken")
 	case t.remains(k.Account, k.ID) != nil:
 		return stale("grants of a deleted key with this id are still being removed")
+	case t.keyring(KeyRef{k.Account, k.ID}) != nil:
+		return stale("secrets of a deleted key with this id are still being removed")
 	case t.replicaEnd(k.Account, k.ID) != nil:
 		return stale("the key id was a replica's")
 	case len(k.Policy) > t.d.quotas.PolicyBytes:
@@ -325,6 +327,7 @@ func (t *tx) removeKey(k *Key) {
 		t.remove(tableKeyUses, use)
 	}
 	t.buryGrants(k)
+	t.burySecrets(k)
 	t.leaveBacking(k)
 	if account := t.account(k.Account); account != nil && k.Manager == managedByCustomer {
 		t.countKeys(account, -1)

@@ -65,6 +65,9 @@ func sections() []section {
 		later(tableSection(82, tableServedKeys, (*ServedKey).primary, nil)),
 		later(tableSection(83, tableBackingKeys, (*BackingKey).primary, nil)),
 		later(tableSection(115, tableStorageLimits, (*StorageLimit).primary, nil)),
+		later(tableSection(116, tableKeyrings, (*Keyring).primary, nil)),
+		later(tableSection(117, tableSecrets, (*Secret).primary, (*loader).takeSecret)),
+		later(tableSection(118, tableSecretVersions, (*SecretVersion).primary, (*loader).takeSecretVersion)),
 	}
 }
 

@@ -124,8 +124,11 @@ func claimOf(body Body) claim {
 		return otherwise
 	}
 	switch c := body.(type) {
-	case *CreateStoreKey, *CreateClusterKey, *SetDescription, *TagKey, *CreateAlias, *CreateGrant, *CreateServiceGrant:
+	case *CreateStoreKey, *CreateClusterKey, *SetDescription, *TagKey, *CreateAlias, *CreateGrant, *CreateServiceGrant,
+		*CreateSecretGrant:
 		return withinLimits
+	case *PutSecrets:
+		return c.claim()
 	case *CreateKey: // an AWS managed key is made by its first use
 		return limitedIf(c.Key.Manager == managedByCustomer, exempt)
 	case *RotateKey:

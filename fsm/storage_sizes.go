@@ -20,6 +20,8 @@ func (a *AccessKey) owner() string     { return a.Account }
 func (i *Identity) owner() string      { return i.Account }
 func (p *ManagedPolicy) owner() string { return p.Account }
 func (p *OIDCProvider) owner() string  { return p.Account }
+func (s *Secret) owner() string        { return s.Account }
+func (v *SecretVersion) owner() string { return v.Account }
 
 // size includes the row of the key's last use, so that using a key adds nothing.
 func (k *Key) size() int {
@@ -84,6 +86,20 @@ func (p *ManagedPolicy) size() int {
 func (p *OIDCProvider) size() int {
 	return 512 + 2*len(p.URL) + len(p.Keys) + textsSize(p.ClientIDs) + textsSize(p.Thumbprints) + tagsSize(p.Tags)
 }
+
+// size is the same for a live and a destroyed secret, so that undeleting adds nothing.
+func (s *Secret) size() int {
+	n := 576 + 2*len(s.ID)
+	for _, name := range s.Names {
+		n += 222 + 2*len(name)
+	}
+	for _, a := range s.Attributes {
+		n += 2*entrySize + len(a.Name) + len(a.Value) + len(a.Type)
+	}
+	return n
+}
+
+func (v *SecretVersion) size() int { return 256 + len(v.Ciphertext) }
 
 // entrySize is what an entry of a list takes beside its texts.
 const entrySize = 40

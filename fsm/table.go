@@ -183,6 +183,10 @@ func commandRows() []commandRow {
 		command(applyLastCredentialUses, forgotten, since(LevelAccountLimits)),
 		command(applyPutClusterStore, since(LevelClusterStores)),
 		command(applyCreateClusterKey, since(LevelClusterStores)),
+		command(applyPutSecrets, since(LevelSecrets)),
+		command(applyEraseSecret, forgotten, since(LevelSecrets)),
+		command(applyPurgeSecrets, forgotten, since(LevelSecrets)),
+		command(applyCreateSecretGrant, since(LevelSecrets)),
 		command(applyEndBackingKey, forgotten, since(LevelClusterStores)),
 	}...)
 }

@@ -150,6 +150,12 @@ func (in *CreateGrantInput) Resolve(r *Resolver) error {
 	t.Grant = in.grant()
 	t.Conditions.EncryptionContext, _ = in.Constraints.context()
 	r.add(t)
+	// Nobody grants the use of secrets without having it: kms:CreateGrant alone releases none.
+	for _, action := range (t.Grant.Operations & fsm.GrantSecretOps).Names() {
+		also := t
+		also.Permission, also.Grant = action, nil
+		r.Call.Targets = append(r.Call.Targets, also)
+	}
 	return nil
 }
 

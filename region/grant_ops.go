@@ -8,6 +8,9 @@ type GrantOperation string
 // Enum implements shape.Enum.
 func (GrantOperation) Enum() []string { return (^fsm.GrantOps(0)).Names() }
 
+// EnumMessage implements shape.EnumMessage: the message is AWS's, which has no operations on secrets.
+func (GrantOperation) EnumMessage() []string { return (^fsm.GrantSecretOps).Names() }
+
 // opsOf returns the operations of a request's list as a set: order and repetitions do not matter.
 func opsOf(names []GrantOperation) (ops fsm.GrantOps) {
 	for _, name := range names {

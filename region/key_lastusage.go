@@ -69,6 +69,7 @@ type GetKeyLastUsageOutput struct {
 	KeyLastUsage      *KeyLastUsageData `wire:"KeyLastUsage"`
 	TrackingStartDate time.Time         `wire:"TrackingStartDate"`
 	KeyCreationDate   time.Time         `wire:"KeyCreationDate"`
+	SecretCount       shape.Opt[int64]  `wire:"SecretCount"` // Trent's own
 }
 
 // GetKeyLastUsage merges what the region's nodes reported with what this node knows. It may miss uses on other nodes of the last ten
@@ -77,7 +78,7 @@ func (s *Service) GetKeyLastUsage(_ context.Context, c *Call, _ *KeyInput) (*Get
 	k := c.Key()
 	out := &GetKeyLastUsageOutput{
 		KeyID: k.ID, KeyLastUsage: &KeyLastUsageData{}, KeyCreationDate: Millis(k.CreatedAt),
-		TrackingStartDate: Millis(trackedSince(c.State, k)),
+		TrackingStartDate: Millis(trackedSince(c.State, k)), SecretCount: SecretCount(c.State, k),
 	}
 	if last := s.lastUse(c.State, k); last != nil {
 		out.KeyLastUsage = &KeyLastUsageData{

@@ -43,6 +43,7 @@ type ScheduleKeyDeletionOutput struct {
 	DeletionDate        shape.Opt[time.Time] `wire:"DeletionDate"`
 	KeyState            shape.KeyState       `wire:"KeyState"`
 	PendingWindowInDays int32                `wire:"PendingWindowInDays"`
+	SecretCount         shape.Opt[int64]     `wire:"SecretCount"` // Trent's own
 }
 
 // ScheduleKeyDeletion starts the waiting period after which the key is deleted for good.
@@ -80,6 +81,7 @@ func (s *Service) ScheduleKeyDeletionAgain(_ context.Context, c *Call, in *Sched
 
 func (s *Service) scheduled(k *fsm.Key, at int64, days int32) *ScheduleKeyDeletionOutput {
 	out := &ScheduleKeyDeletionOutput{KeyID: s.KeyARN(k), KeyState: shape.KeyStatePendingDeletion, PendingWindowInDays: days}
+	out.SecretCount = SecretCount(s.State(), k)
 	if at != 0 {
 		out.DeletionDate = shape.Some(Millis(at))
 	} else {

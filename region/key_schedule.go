@@ -3,6 +3,7 @@ package region
 import (
 	"context"
 	"encoding/hex"
+	"strconv"
 	"time"
 
 	"github.com/trentkms/trent/fsm"
@@ -93,7 +94,7 @@ func (s *Service) RunDue(ctx context.Context) error {
 			return b.err
 		}
 	}
-	return nil
+	return s.eraseSecrets(ctx, st, now, &b)
 }
 
 // batch bounds the proposals of one pass and keeps its first error.
@@ -129,8 +130,11 @@ func (s *Service) deleteKey(ctx context.Context, k *fsm.Key, now time.Time) erro
 		defer s.storesChanged.Wake()
 		return s.ProposeSetup(ctx, &fsm.DeleteKey{Key: keyRef(k), DeletionAt: k.DeletionAt})
 	}
-	return s.proposeInternal(ctx, &fsm.DeleteKey{Key: keyRef(k), DeletionAt: k.DeletionAt},
-		InternalEvent{Name: "DeleteKey", Key: k, KeyARN: s.KeyARN(k), At: now})
+	ev := InternalEvent{Name: "DeleteKey", Key: k, KeyARN: s.KeyARN(k), At: now}
+	if n, ok := SecretCount(s.State(), k).Get(); ok {
+		ev.Also = []Note{{"secretCount", strconv.FormatInt(n, 10)}}
+	}
+	return s.proposeInternal(ctx, &fsm.DeleteKey{Key: keyRef(k), DeletionAt: k.DeletionAt}, ev)
 }
 
 // proposeInternal proposes a change of the region's own. A refusal means that it is not due any more.

@@ -74,6 +74,8 @@ type FoundKey struct {
 	// since when.
 	LastUsageDate     shape.Opt[time.Time] `wire:"LastUsageDate"`
 	UsageTrackedSince shape.Opt[time.Time] `wire:"UsageTrackedSince"`
+	// SecretCount is set for a keyring that the caller may describe.
+	SecretCount shape.Opt[int64] `wire:"SecretCount"`
 }
 
 // SearchKeysOutput is a page of what was found. It can have fewer keys than requested, even none, and still be truncated: a search stops
@@ -208,6 +210,7 @@ func (q *keySearch) look(k *fsm.Key) (FoundKey, bool) {
 	found := FoundKey{KeyID: k.ID, KeyArn: q.service.KeyARN(k), AliasNames: aliases[:min(len(aliases), shownAliases)], AliasCount: int32(len(aliases))}
 	if described {
 		found.KeyMetadata = q.service.metadata(q.call.State, k, q.call.Now)
+		found.SecretCount = SecretCount(q.call.State, k)
 	}
 	if rotation {
 		found.NextRotationDate = shape.Some(Millis(k.Rotation.NextAt))

@@ -32,8 +32,8 @@ type Conditions struct {
 
 // Lookup implements policy.Context.
 func (c *Conditions) Lookup(k *policy.Key) policy.Values {
-	if strings.HasPrefix(k.Name, "kms:") && strings.IndexByte(c.Target.Permission, ':') >= 0 {
-		return policy.Absent() // they exist for actions of KMS alone
+	if strings.HasPrefix(k.Name, "kms:") && strings.IndexByte(c.Target.Permission, ':') >= 0 && !policy.OnSecrets(c.Target.Permission) {
+		return policy.Absent() // they exist for actions on keys alone
 	}
 	if v, ok := c.ofRequest(k); ok {
 		return v

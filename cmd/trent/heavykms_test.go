@@ -6,6 +6,8 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/json"
+	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -55,7 +57,35 @@ func noStore() heavy {
 	return heavy{body: func(*heavyLab) string { return jsonOf(members{"CustomKeyStoreId": strings.Repeat("c", 64)}) }, refused: "CustomKeyStoreNotFoundException"}
 }
 
+// largeSecret is the input of a secret whose value and attributes are as large as they can be.
+func (l *heavyLab) largeSecret(keyring, id string) string {
+	attributes := slices.Repeat([]members{{"Name": "a", "Value": strings.Repeat("\x01", 255)}}, 256)
+	return l.about(keyring, "SecretId", id, "Value", make([]byte, 64<<10), "Attributes", attributes)
+}
+
+// keyring makes a keyring with n large secrets, whose IDs count from 0.
+func (l *heavyLab) keyring(n int) string {
+	key := l.key(members{"Policy": `{"Statement":{"Effect":"Allow","Principal":"*","Action":["kms:*","secrets:*"],"Resource":"*"}}`})
+	for i := range n {
+		l.must("kms", "CreateSecret", l.largeSecret(key, strconv.Itoa(i)))
+	}
+	return key
+}
+
+// onSecret is an input about a large secret.
+func onSecret(more ...any) heavy {
+	return heavy{body: func(l *heavyLab) string { return l.about(l.keyring(1), append(more, "SecretId", "0")...) }}
+}
+
 var heavyKMS = map[string]heavy{
+	"CreateSecret":   {body: func(l *heavyLab) string { return l.largeSecret(l.keyring(0), "0") }},
+	"DescribeSecret": onSecret(),
+	"DestroySecret":  onSecret(),
+	"GetSecretValue": onSecret(),
+	"ListSecrets":    {body: func(l *heavyLab) string { return l.about(l.keyring(20), "Limit", 1000) }},
+	"PutSecretValue": onSecret("Value", make([]byte, 64<<10)),
+	"UndeleteSecret": onSecret("VersionNumber", 1),
+
 	"ConnectCustomKeyStore":    noStore(),
 	"DeleteCustomKeyStore":     noStore(),
 	"DisconnectCustomKeyStore": noStore(),

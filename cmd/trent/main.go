@@ -19,6 +19,7 @@ import (
 	"github.com/trentkms/trent/internal/cli/iamcmd"
 	"github.com/trentkms/trent/internal/cli/kubecmd"
 	"github.com/trentkms/trent/internal/cli/operatorcmd"
+	"github.com/trentkms/trent/internal/cli/secretcmd"
 	"github.com/trentkms/trent/internal/cli/servercmd"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/terminal"
@@ -37,7 +38,7 @@ func main() {
 
 func root() *cobra.Command {
 	cmd := cli.Root(devcmd.Command(), servercmd.Command(), operatorcmd.Command(), auditcmd.Command(), iamcmd.Command(),
-		kubecmd.Command(), servercmd.WorkerCommand(), versionCommand())
+		secretcmd.Command(), kubecmd.Command(), servercmd.WorkerCommand(), versionCommand())
 	cmd.Version = node.Version
 	cmd.SetVersionTemplate(versionText())
 	return cmd

@@ -17,6 +17,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/region"
 )
 
 // coming is something that a target is told about before it happens. It concerns a key, or the certificate that a detail names.
@@ -123,6 +124,11 @@ func (n *Node) notice(c *coming, moment int64) *keyEvent {
 	b, _ := json.Marshal(e) // only strings
 	id := sha256.Sum256(b)
 	e.ID = fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:16])
+	if c.detailType == comingDeletion || c.detailType == unusedKey { // after the id: the number may change between attempts
+		if count, ok := region.SecretCount(n.service.State(), c.key).Get(); ok {
+			e.Detail["secret-count"] = fmt.Sprint(count)
+		}
+	}
 	return e
 }
 

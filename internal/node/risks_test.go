@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/node/nodetest"
 	"github.com/trentkms/trent/internal/operator"
@@ -90,6 +92,29 @@ func TestRisksOfOneNode(t *testing.T) {
 			t.Errorf("%s: risks (-want +got):\n%s", name, diff)
 		}
 		n.Close(t.Context())
+	}
+}
+
+// TestStorageRisk: a region without the limits, as one that was upgraded, lists a risk until they are set.
+func TestStorageRisk(t *testing.T) {
+	t.Parallel()
+	f := nodetest.Config(t)
+	n, _, _ := nodetest.Region(t, f)
+	defer n.Close(t.Context())
+	metric := func(pattern string) bool {
+		w := httptest.NewRecorder()
+		n.OpsHandler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		return strings.Contains(w.Body.String(), "\n"+pattern)
+	}
+	quota := `trent_stored_quota_bytes{account="` + f.Account + `"} `
+	if !metric(`trent_stored_bytes{account="`+f.Account+`"} 512`) || !metric(quota) || !metric("trent_stored_limit_bytes ") {
+		t.Error("GET /metrics lacks the stored bytes of a new region, or their limits")
+	}
+	if err := n.Service().ProposeSetup(t.Context(), &fsm.SetStorageLimit{Scope: fsm.StorageOfAccounts}); err != nil {
+		t.Fatal(err)
+	}
+	if got := risksOf(t, n); !slices.Contains(got, "no_storage_limit") || metric(quota) {
+		t.Errorf("without a quota the risks are %v, want no_storage_limit, and no metric of the quota", got)
 	}
 }
 

@@ -194,7 +194,7 @@ func (a *authorizer) resource(caller *region.Caller, t *region.Target) policy.Re
 	switch {
 	case t.Assumed:
 		r.Type = policy.ResourceRole
-	case strings.IndexByte(t.Permission, ':') >= 0: // of IAM or STS
+	case strings.IndexByte(t.Permission, ':') >= 0 && !policy.OnSecrets(t.Permission): // of IAM or STS
 		r = policy.Resource{Type: policy.ResourceOther, ARN: t.ARN, Account: t.Account}
 		if t.Account == "" {
 			r = policy.Resource{Type: policy.ResourceNone}

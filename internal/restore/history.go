@@ -59,6 +59,7 @@ type record struct {
 	Request  json.RawMessage `json:"requestParameters"`
 	Response detailFields    `json:"responseElements"`
 	Details  json.RawMessage `json:"serviceEventDetails"`
+	Notes    json.RawMessage `json:"additionalEventData"`
 
 	index uint64
 }
@@ -170,6 +171,9 @@ func (t *history) add(r *record) {
 	arn := ""
 	if len(r.Resources) > 0 {
 		arn = r.Resources[0].ARN
+	}
+	if t.addSecret(r, arn) {
+		return
 	}
 	var details detailFields
 	_ = json.Unmarshal(r.Details, &details) // many records have none, or other ones

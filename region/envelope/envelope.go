@@ -86,7 +86,7 @@ func Seal(ctx context.Context, kdf KDF, h Header, ec shape.EncryptionContext, pl
 
 	w := works.Get().(*work)
 	defer works.Put(w)
-	aead, err := w.derive(ctx, kdf, dst[start:])
+	aead, err := w.derive(ctx, kdf, messageLabel, dst[start:])
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func Open(ctx context.Context, kdf KDF, h Header, ec shape.EncryptionContext, bl
 
 	w := works.Get().(*work)
 	defer works.Put(w)
-	aead, err := w.derive(ctx, kdf, header)
+	aead, err := w.derive(ctx, kdf, messageLabel, header)
 	if err != nil {
 		return nil, err
 	}
@@ -127,9 +127,9 @@ func Open(ctx context.Context, kdf KDF, h Header, ec shape.EncryptionContext, bl
 
 // derive has the HSM compute the message key of a header and returns AES-256-GCM under it. The fixed input is Label || 0x00 ||
 // Context || [L]_32 of SP 800-108r1 section 4.1, with the whole header as context and L in bits.
-func (w *work) derive(ctx context.Context, kdf KDF, header []byte) (cipher.AEAD, error) {
+func (w *work) derive(ctx context.Context, kdf KDF, label string, header []byte) (cipher.AEAD, error) {
 	defer clear(w.key[:])
-	b := append(w.fixed[:0], messageLabel...)
+	b := append(w.fixed[:0], label...)
 	b = append(b, 0)
 	b = append(b, header...)
 	b = binary.BigEndian.AppendUint32(b, 8*keySize)

@@ -8,7 +8,8 @@ type actionSet struct {
 	not      bool
 	written  []string
 	known    actionBits
-	patterns []pattern // lower case
+	named    actionBits // those of known that a pattern with SecretsPrefix covers
+	patterns []pattern  // lower case
 }
 
 // compileActions compiles the patterns of one element; they have been checked by [validAction].
@@ -16,23 +17,33 @@ func compileActions(written []string, not bool) actionSet {
 	s := actionSet{not: not, written: written, patterns: make([]pattern, len(written))}
 	for i, w := range written {
 		s.patterns[i] = compilePattern(strings.ToLower(w), withWildcards)
-		s.know(&s.patterns[i])
+		s.known.cover(&s.patterns[i])
+		if OnSecrets(s.patterns[i].text) && !not {
+			s.named.cover(&s.patterns[i])
+		}
 	}
 	return s
 }
 
-// know adds the permissions that a pattern covers.
-func (s *actionSet) know(p *pattern) {
+// SecretsPrefix begins the actions on the secrets of a keyring. A key policy allows them only where
+// it names them with this prefix, so that no policy written without secrets in mind releases one.
+const SecretsPrefix = "secrets:"
+
+// OnSecrets reports whether an action is one on secrets.
+func OnSecrets(action string) bool { return strings.HasPrefix(action, SecretsPrefix) }
+
+// cover adds the permissions that a pattern covers.
+func (b *actionBits) cover(p *pattern) {
 	switch {
 	case p.exact:
 		bits := actionRows[p.text]
 		for i := range bits {
-			s.known[i] |= bits[i]
+			b[i] |= bits[i]
 		}
-	case strings.HasPrefix(p.text, "kms:") || strings.HasPrefix(p.text, "*"): // a vendor has no wildcards
+	case strings.HasPrefix(p.text, "kms:") || OnSecrets(p.text) || strings.HasPrefix(p.text, "*"): // a vendor has no wildcards
 		for row := range permissions {
-			if !s.known.has(row) && p.matchPlain(actionNames[row]) {
-				s.known.add(row)
+			if !b.has(row) && p.matchPlain(actionNames[row]) {
+				b.add(row)
 			}
 		}
 	}

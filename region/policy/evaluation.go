@@ -17,6 +17,8 @@ type evaluation struct {
 	arn    arnParts // of the resource
 	// hideIAMKeys: the policy being evaluated is a key policy, where some condition keys do not exist.
 	hideIAMKeys bool
+	// mustName: the policy being evaluated is a keyring's, and the action one on secrets.
+	mustName bool
 	// readTags, readAliases: a condition asked for the key's tags or aliases.
 	readTags, readAliases bool
 	trace                 *recorder // nil unless explaining
@@ -124,6 +126,7 @@ func (e *evaluation) usesResourcePolicy() bool {
 // policy evaluates the statements of one policy, in their order, and stops at the first Deny that matches.
 func (e *evaluation) policy(p *Policy, t PolicyType, index int, g *given, denial *finding) {
 	e.hideIAMKeys = kinds[p.kind].keyPolicyKeys
+	e.mustName = t == ResourceBasedPolicy && e.row >= 0 && OnSecrets(e.req.Action)
 	for i := range p.statements {
 		s := &p.statements[i]
 		if !e.begun(s) {
@@ -169,7 +172,7 @@ func (e *evaluation) begun(s *statement) bool {
 // all elements are evaluated, whatever the others said.
 func (e *evaluation) statement(s *statement, have standing) standing {
 	explain := e.trace != nil
-	acts := !s.inert && e.acts(&s.actions)
+	acts := !s.inert && e.acts(&s.actions) && (!e.mustName || s.effect == Deny || s.actions.named.has(e.row))
 	if !acts && !explain {
 		return 0
 	}

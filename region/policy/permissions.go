@@ -17,7 +17,7 @@ const (
 // Permission is one row of the permissions reference: an action on one type of resource. The rows are in permissiontable.go, which is written
 // from the operations' declarations in package api.
 type Permission struct {
-	Action   string // "kms:" and the operation's name; ReEncrypt has two, ReEncryptFrom and ReEncryptTo
+	Action   string // "kms:" and the operation's name; ReEncrypt has two, ReEncryptFrom and ReEncryptTo. Or one on secrets
 	Resource ResourceType
 	// KeyPolicy says that the action takes effect in a key policy. If not, only identity policies can allow it.
 	KeyPolicy bool

@@ -66,4 +66,13 @@ var permissions = [...]Permission{
 	{Action: "kms:UpdatePrimaryRegion", Resource: ResourceKey, KeyPolicy: true, Keys: keysOfKey | 1<<KeyPrimaryRegion},
 	{Action: "kms:Verify", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfKey | keysOfSigning},
 	{Action: "kms:VerifyMac", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfKey | 1<<KeyMacAlgorithm | 1<<KeyRequestAlias},
+	{Action: "secrets:CreateSecret", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfKey | keysOfContext | 1<<KeyRequestAlias},
+	{Action: "secrets:DescribeSecret", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfKey | keysOfContext | 1<<KeyRequestAlias},
+	{Action: "secrets:DestroySecret", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfKey | keysOfContext | 1<<KeyRequestAlias},
+	{Action: "secrets:GetSecretValue", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfKey | keysOfContext | 1<<KeyRequestAlias},
+	{Action: "secrets:ListSecrets", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfKey | keysOfContext | 1<<KeyRequestAlias},
+	{Action: "secrets:PutSecretValue", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfKey | keysOfContext | 1<<KeyRequestAlias},
+	{Action: "secrets:UndeleteSecret", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Keys: keysOfKey | keysOfContext | 1<<KeyRequestAlias},
+	{Action: "secrets:UpdateSecret", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfKey | keysOfContext | 1<<KeyRequestAlias},
+	{Action: "secrets:UseSecret", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfKey | keysOfContext | 1<<KeyRequestAlias},
 }

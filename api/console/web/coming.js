@@ -34,7 +34,7 @@ export const coming = () => h('div', null, head('What is coming', 'Deletions, ex
 }));
 
 /** @param {FoundKey} k */
-const link = (k) => h('a', { href: `#/key/${k.KeyId}` }, own(k.AliasNames?.[0] ? aliasName(k.AliasNames[0]) : k.KeyId));
+const link = (k) => h('a', { href: `#/key/${k.KeyId}` }, own(k.AliasNames?.[0] ? aliasName(k.AliasNames[0]) : k.KeyId), k.SecretCount ? ` (secrets: ${k.SecretCount})` : '');
 
 /** The certificates of the nodes and of key stores' proxies, for operators. */
 async function ofCertificates() {

@@ -21,7 +21,8 @@ export function scheduleDeletion(ids, what, act, more) {
     const some = await Promise.all(ids.slice(0, 10).map((KeyId) => kms('GetKeyLastUsage', { KeyId }).catch((error) => ({ KeyId, error }))));
     return h('ul', { class: 'uses' }, some.map((u) => h('li', null, h('code', null, u.KeyId), ' ',
       u.error ? alert(u.error) : u.KeyLastUsage?.Timestamp ? h('strong', null, 'last used ', day(u.KeyLastUsage.Timestamp), ` to ${u.KeyLastUsage.Operation}`)
-        : ['not used since ', day(u.TrackingStartDate)])), ids.length > 10 && h('li', null, `and ${ids.length - 10} more`));
+        : ['not used since ', day(u.TrackingStartDate)],
+      u.SecretCount > 0 && h('strong', null, `; its secrets (${u.SecretCount}) are erased with it`))), ids.length > 10 && h('li', null, `and ${ids.length - 10} more`));
   });
   return ask({
     title: `Schedule the deletion of ${what}?`, act: 'Schedule deletion', danger: true,

@@ -46,6 +46,7 @@ import { ask, badge, button, card, copyable, facts, field, head, later, mood, no
  * @property {Metadata} [KeyMetadata]
  * @property {number} [NextRotationDate]
  * @property {number} [LastUsageDate]
+ * @property {number} [SecretCount]
  * @property {number} [UsageTrackedSince] the time since which uses are recorded, if there was none
  */
 
@@ -130,7 +131,8 @@ function overview(k) {
     }),
     facts([['ARN', copyable(k.Arn, 'the ARN')], ['Created', time(k.CreationDate)], ['Last use', later(async () => {
       const u = await kms('GetKeyLastUsage', { KeyId: k.KeyId });
-      return u.KeyLastUsage?.Timestamp ? [relative(u.KeyLastUsage.Timestamp), ` (${u.KeyLastUsage.Operation})`] : ['not since ', time(u.TrackingStartDate)];
+      const secrets = u.SecretCount ? `; secrets: ${u.SecretCount}` : '';
+      return u.KeyLastUsage?.Timestamp ? [relative(u.KeyLastUsage.Timestamp), ` (${u.KeyLastUsage.Operation})`, secrets] : ['not since ', time(u.TrackingStartDate), secrets];
     })]])),
   card('Cryptography', facts([['Usage', word(k.KeyUsage)], ['Key spec', word(k.KeySpec)], ['Origin', word(k.Origin)],
     ['Regions', k.MultiRegion ? `Multi-Region ${k.MultiRegionConfiguration?.MultiRegionKeyType.toLowerCase()}` : 'This region alone'],

@@ -1,0 +1,31 @@
+package api
+
+import (
+	"github.com/trentkms/trent/internal/secrets"
+	"github.com/trentkms/trent/region/fault"
+	"github.com/trentkms/trent/region/keystate"
+)
+
+// secretOperations are about the secrets of a keyring. Package secrets names their permissions, and
+// checks the keyring's type and state.
+func secretOperations() []*Operation {
+	row := func(name string, class Class, quota Quota, request ...string) Row {
+		return Row{
+			Name: name, Class: class, Quota: quota, States: keystate.Always, Request: append([]string{"KeyId"}, request...),
+			Errors: also(ofKey, fault.DisabledException, fault.KeyUnavailableException, fault.InvalidKeyUsageException,
+				fault.AlreadyExistsException, fault.ConflictException, fault.LimitExceededException, fault.InvalidMarkerException,
+				fault.UnsupportedOperationException),
+		}
+	}
+	return []*Operation{
+		repeatable(define(row("CreateSecret", Write, QuotaOfKeys, "SecretId", "NumberOfBytes", "Type", "State", "Names"),
+			secrets.Create), secrets.CreateAgain),
+		define(row("DescribeSecret", Read, QuotaOfNone, "SecretId"), secrets.Describe),
+		define(row("DestroySecret", Write, QuotaOfNone, "SecretId", "VersionNumber", "PendingWindowInDays"), secrets.Destroy),
+		define(row("GetSecretValue", Crypto, QuotaOfKeys, "SecretId", "VersionNumber"), secrets.Get),
+		define(row("ListSecrets", Read, QuotaOfNone, "Name", "Prefix", "Destroyed", "Limit"), secrets.List),
+		repeatable(define(row("PutSecretValue", Write, QuotaOfKeys, "SecretId", "VersionNumber", "CheckAndSet"),
+			secrets.Put), secrets.PutAgain),
+		define(row("UndeleteSecret", Write, QuotaOfNone, "SecretId", "Serial", "VersionNumber"), secrets.Undelete),
+	}
+}

@@ -1,0 +1,132 @@
+package secretcmd
+
+import (
+	"bytes"
+	"context"
+	"crypto/subtle"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/iamclient"
+	"github.com/trentkms/trent/internal/terminal"
+)
+
+// imported is a secret in a file, and the request that creates it.
+type imported struct {
+	SecretID     string `json:"SecretId"`
+	Value        []byte
+	Type, State  string      `json:",omitempty"`
+	Names        []string    `json:",omitempty"`
+	Attributes   []attribute `json:",omitempty"`
+	CreationDate date        `json:",omitempty"`
+}
+
+const maxImportFile = 256 << 20
+
+func importCommand() *cobra.Command {
+	var cmd *cobra.Command
+	cmd = command("import KEYRING FILE", "Bring secrets with their IDs, names and attributes; nothing is overwritten",
+		"trent secret import alias/vcenter keys.json",
+		func(ctx context.Context, c *iamclient.Client, in members, out io.Writer) error {
+			all, err := readImport(cmd, fmt.Sprint(in["File"]))
+			defer func() {
+				for i := range all {
+					clear(all[i].Value)
+				}
+			}()
+			if err != nil {
+				return exit.Usage(fmt.Errorf("%s: %w", in["File"], err))
+			}
+			return importAll(ctx, c, fmt.Sprint(in["KeyId"]), all, out)
+		})
+	cmd.Long = cmd.Short + ". FILE, or - for standard input, is a JSON\n" +
+		"list, oldest first, of objects with SecretId and Value (base64), and optionally Type, State, Names,\n" +
+		"Attributes and CreationDate. A secret that is there with the same value is skipped, so an import can be repeated."
+	return cmd
+}
+
+func readImport(cmd *cobra.Command, file string) (all []imported, err error) {
+	f, err := open(cmd, file)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	raw, err := io.ReadAll(io.LimitReader(f, maxImportFile+1))
+	defer clear(raw)
+	if err != nil {
+		return nil, err
+	}
+	if len(raw) > maxImportFile {
+		return nil, fmt.Errorf("it is larger than %d MiB: split it", maxImportFile>>20)
+	}
+	text, err := textfile.Decode(raw)
+	defer clear(text)
+	if err != nil {
+		return nil, err
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&all); err != nil {
+		return all, fmt.Errorf("it is no list of secrets: %w", textfile.Place(text, err))
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return all, errors.New("there is more after the list")
+	}
+	for i := range all {
+		if all[i].SecretID == "" || len(all[i].Value) == 0 {
+			return all, fmt.Errorf("secret %d lacks SecretId or Value", i+1)
+		}
+	}
+	return all, nil
+}
+
+// importAll goes on after a secret that is refused for what it is, and stops at any other error.
+func importAll(ctx context.Context, c *iamclient.Client, keyring string, all []imported, out io.Writer) error {
+	made, there, refused := 0, 0, 0
+	for i := range all {
+		s := &all[i]
+		err := c.KMS(ctx, "CreateSecret", struct {
+			KeyID string `json:"KeyId"`
+			*imported
+			UniqueNames bool // other servers let secrets share a name
+		}{keyring, s, false}, nil)
+		switch {
+		case err == nil:
+			made++
+			continue
+		case iamclient.IsCode(err, "AlreadyExistsException"):
+			if err = compare(ctx, c, keyring, s); err == nil {
+				there++
+				continue
+			}
+		case !iamclient.IsCode(err, "ValidationException"):
+			return fmt.Errorf("stopped at secret %d of %d; the import can be repeated: %w", i+1, len(all), err)
+		}
+		refused++
+		_ = terminal.Say(out, "%s: %s\n", s.SecretID, err.Error()) // the summary reports a failing output
+	}
+	if err := terminal.Say(out, "%d imported, %d there already.\n", made, there); err != nil || refused == 0 {
+		return err
+	}
+	return fmt.Errorf("%s not imported", cli.Count(refused, "secret"))
+}
+
+// compare fails unless the keyring has the secret with the same value.
+func compare(ctx context.Context, c *iamclient.Client, keyring string, s *imported) error {
+	var got struct{ Value []byte }
+	if err := c.KMS(ctx, "GetSecretValue", members{"KeyId": keyring, "SecretId": s.SecretID}, &got); err != nil {
+		return fmt.Errorf("the ID is taken, and the values could not be compared: %w", err)
+	}
+	defer clear(got.Value)
+	if subtle.ConstantTimeCompare(got.Value, s.Value) != 1 {
+		return errors.New("the ID is taken by a secret with another value")
+	}
+	return nil
+}
