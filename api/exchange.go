@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -137,10 +138,12 @@ func (x *exchange) encodeJSONError(r *pipeline.Request, buf []byte) []byte {
 	return awsjson.AppendError(buf, r.Outcome.Code, r.Outcome.Message)
 }
 
-// Send implements pipeline.Protocol. What Encode or another region has put into the header stays.
+// Send implements pipeline.Protocol. What Encode has put into the header stays.
 func (x *exchange) Send(r *pipeline.Request, response []byte) {
 	h := x.w.Header()
-	if x.passed == nil {
+	if x.passed != nil && r.Outcome.Err == nil {
+		maps.Copy(h, x.passed.Header)
+	} else {
 		values := []string{r.ID, strconv.Itoa(len(response))}
 		h["X-Amzn-Requestid"], h["Content-Length"], h["Cache-Control"] = values[:1:1], values[1:], noStoreHeader
 	}

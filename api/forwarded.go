@@ -221,14 +221,19 @@ type followerExchange struct {
 	secret bool // the answer must not cross to the follower as it is
 }
 
+// Encode implements pipeline.Protocol.
+func (x *followerExchange) Encode(r *pipeline.Request, buf []byte) []byte {
+	_, credentials := r.Output.(*iam.CreateAccessKeyOutput)
+	x.secret = credentials && r.Outcome.Err == nil
+	return x.queryExchange.Encode(r, buf)
+}
+
 // Send implements pipeline.Protocol.
 func (x *followerExchange) Send(r *pipeline.Request, response []byte) {
 	x.answer = forwardedAnswer{Status: r.Outcome.Status, Body: bytes.Clone(response)}
 	if err := r.Outcome.Err; err != nil {
 		x.answer.Code, x.busy = r.Outcome.Code, errors.Is(err, pipeline.ErrBusy)
-		return
 	}
-	_, x.secret = r.Output.(*iam.CreateAccessKeyOutput)
 }
 
 // reply returns the answer for the follower's client.

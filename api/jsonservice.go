@@ -122,7 +122,10 @@ func (x *jsonExchange) Describe(_ *pipeline.Request, record *audit.Record, _ any
 }
 
 // Wipe implements pipeline.Operation.
-func (x *jsonExchange) Wipe(any) { x.op.Input.Wipe(x.in) }
+func (x *jsonExchange) Wipe(any) {
+	x.op.Input.Wipe(x.in)
+	x.in = nil
+}
 
 // Translate implements pipeline.Protocol.
 func (x *jsonExchange) Translate(_ *pipeline.Request, err error) pipeline.Outcome {

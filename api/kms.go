@@ -105,10 +105,10 @@ func (x *kmsExchange) Translate(_ *pipeline.Request, err error) pipeline.Outcome
 // Encode implements pipeline.Protocol.
 func (x *kmsExchange) Encode(r *pipeline.Request, buf []byte) []byte {
 	switch {
-	case x.passed != nil:
-		return x.encodePassed(r, buf)
 	case r.Outcome.Err != nil:
 		return x.encodeJSONError(r, buf)
+	case x.passed != nil:
+		return x.encodePassed(r, buf)
 	case x.call.op.void || r.Output == nil:
 		return buf
 	}
@@ -170,6 +170,7 @@ func (k *kmsCall) makeManagedKey(ctx context.Context, r *pipeline.Request, missi
 			return err
 		}
 	}
+	c.Work.Yield()
 	if err := service.MakeManagedKey(ctx, missing); err != nil {
 		return err
 	}
@@ -189,11 +190,27 @@ func (k *kmsCall) Perform(ctx context.Context, r *pipeline.Request) (any, error)
 	if err := k.checkKeys(&r.Call); err != nil {
 		return nil, err
 	}
+	if k.computes(&r.Call) {
+		if err := r.Call.Work.Expensive(); err != nil {
+			return nil, err
+		}
+	}
 	out, err := k.op.do(k.srv.service, ctx, &r.Call, k.in)
 	if err == nil && r.Call.DryRun {
 		return out, fault.DryRun()
 	}
 	return out, err
+}
+
+// computes reports whether the call uses a key whose operations take milliseconds of the node's own processors.
+func (k *kmsCall) computes(c *region.Call) bool {
+	if k.op.Class != Crypto || len(c.Targets) == 0 || c.Key() == nil {
+		return false
+	}
+	spec := c.Key().Spec
+	slow := strings.HasPrefix(spec, "RSA_") && k.op.Name != "Encrypt" && k.op.Name != "Verify" ||
+		strings.HasPrefix(spec, "ML_DSA_") || spec == "ECC_NIST_P384" || spec == "ECC_NIST_P521" || spec == "ECC_SECG_P256K1"
+	return slow && k.srv.service.HSM().Info().Kind == "embedded"
 }
 
 // checkKeys checks usage, then state, of the keys.
@@ -235,4 +252,5 @@ func (k *kmsCall) Wipe(out any) {
 	if out != nil {
 		k.op.output.Wipe(out)
 	}
+	k.in, k.resolver = nil, region.Resolver{}
 }

@@ -141,6 +141,8 @@ func (*operatorExchange) Translate(_ *pipeline.Request, err error) pipeline.Outc
 	switch {
 	case errors.Is(err, fault.UnknownOperationException):
 		o.Status = http.StatusNotFound
+	case errors.Is(err, fault.ThrottlingException):
+		o.Status = http.StatusTooManyRequests
 	case o.Status < http.StatusInternalServerError:
 		o.Status = http.StatusForbidden
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"net/http"
 
 	"github.com/trentkms/trent/fsm"
@@ -80,10 +79,11 @@ func (x *exchange) passOn(ctx context.Context, r *pipeline.Request) error {
 
 // encodePassed appends the other region's answer.
 func (x *exchange) encodePassed(r *pipeline.Request, buf []byte) []byte {
-	defer clear(x.passed.Body)
-	maps.Copy(x.w.Header(), x.passed.Header)
+	body := x.passed.Body
+	x.passed.Body = nil
+	defer clear(body)
 	r.Label, r.Outcome = "unknown", pipeline.Outcome{Status: x.passed.Status, Code: "PassedOn"}
-	return append(buf, x.passed.Body...)
+	return append(buf, body...)
 }
 
 // ServePassed serves a request that another region has received and that is signed for this one. An error means that it was not served.

@@ -204,6 +204,7 @@ func (x *queryExchange) Describe(r *pipeline.Request, record *audit.Record, out 
 func (x *queryExchange) Wipe(out any) {
 	if x.in != nil {
 		x.op.Wipe(x.in)
+		x.in = nil
 	}
 	switch o := out.(type) {
 	case *iam.CreateAccessKeyOutput:
@@ -254,7 +255,7 @@ func (x *queryExchange) Translate(_ *pipeline.Request, err error) pipeline.Outco
 
 // Encode implements pipeline.Protocol. Some clients of STS ask for JSON.
 func (x *queryExchange) Encode(r *pipeline.Request, buf []byte) []byte {
-	if x.passed != nil {
+	if x.passed != nil && r.Outcome.Err == nil {
 		return x.encodePassed(r, buf)
 	}
 	o, h := &r.Outcome, x.w.Header()
@@ -271,9 +272,11 @@ func (x *queryExchange) Encode(r *pipeline.Request, buf []byte) []byte {
 	case o.Err != nil:
 		return query.AppendError(buf, x.api.Namespace, r.ID, o.Code, o.Message, sender)
 	case x.relayed != nil:
-		defer clear(x.relayed.Body)
+		body := x.relayed.Body
+		x.relayed.Body = nil
+		defer clear(body)
 		o.Status, o.Code = x.relayed.Status, cmp.Or(x.relayed.Code, o.Code)
-		return append(buf, x.relayed.Body...)
+		return append(buf, body...)
 	}
 	_, charged := r.Call.Work.Spent()
 	return query.AppendAnswer(slices.Grow(buf, charged+charged/8), x.api.Namespace, r.Name, r.ID, r.Output)

@@ -192,6 +192,7 @@ func (*regionExchange) Translate(_ *pipeline.Request, err error) pipeline.Outcom
 // Encode implements pipeline.Protocol.
 func (x *regionExchange) Encode(r *pipeline.Request, buf []byte) []byte {
 	v, o := r.Output, &r.Outcome
+	x.reply = nil
 	switch {
 	case errors.Is(o.Err, pipeline.ErrNoState):
 		x.undecided = errors.New("the region cannot read its state now")

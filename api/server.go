@@ -58,6 +58,8 @@ type Config struct {
 	Operator *OperatorAPI
 	// Services are the JSON services beside KMS.
 	Services []*jsonapi.API
+	// Limits are shared with the node's other servers; nil for some of its own.
+	Limits *pipeline.Limits
 }
 
 // Server answers the APIs of KMS, IAM and STS, and those that are configured beside them. It is safe for
@@ -108,7 +110,7 @@ func NewServer(cfg Config) *Server {
 	}
 	s.pipeline = pipeline.New(pipeline.Config{
 		Service: cfg.Service, Audit: cfg.Audit, Usage: cfg.Usage, Logger: cfg.Logger, Metrics: cfg.Metrics.requests,
-		Slots: cfg.MaxInFlight, Timeout: cfg.Timeout, Suits: suits,
+		Slots: cfg.MaxInFlight, Timeout: cfg.Timeout, Suits: suits, Limits: cfg.Limits,
 	})
 	for _, api := range cfg.Services {
 		s.services = append(s.services, newJSONService(api))

@@ -46,7 +46,7 @@ type Caller struct {
 	Session *Session
 	// Web is set for PrincipalWebIdentity.
 	Web *WebIdentity
-	// Engine caches what the policy engine compiled for this caller. Only package facts uses it.
+	// Deprecated: Engine is not used. Callers share their compiled policies.
 	Engine atomic.Value
 	// Reads are the documents that this identity was read from, with their versions.
 	Reads []fsm.Read

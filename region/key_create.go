@@ -144,7 +144,9 @@ func (s *Service) CreateKey(ctx context.Context, c *Call, in *CreateKeyInput) (*
 		return s.createClusterKey(ctx, c, in, k)
 	}
 	if k.Origin != string(shape.OriginExternal) && !given {
-		m, err := s.NewMaterial(ctx, c.State, k)
+		st := c.State
+		t, _, _ := hsmUse(k) // NewMaterial reports the error
+		m, err := generating(ctx, c, t, func(ctx context.Context) (fsm.Material, error) { return s.NewMaterial(ctx, st, k) }, func(fsm.Material) {})
 		if err != nil {
 			return nil, err
 		}

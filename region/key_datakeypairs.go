@@ -96,7 +96,11 @@ func (s *Service) GenerateDataKeyPairWithoutPlaintext(ctx context.Context, c *Ca
 
 func (s *Service) dataKeyPair(ctx context.Context, c *Call, spec shape.DataKeyPairSpec, ec shape.EncryptionContext) (
 	out *GenerateDataKeyPairWithoutPlaintextOutput, private shape.Secret, err error) {
-	pair, err := s.newPair(ctx, spec)
+	var kind hsm.KeyType
+	if row, ok := keyspec.LookupPair(spec); ok {
+		kind = row.HSM
+	}
+	pair, err := generating(ctx, c, kind, func(ctx context.Context) (*pkcs8.Key, error) { return s.newPair(ctx, spec) }, (*pkcs8.Key).Wipe)
 	if err != nil {
 		return nil, private, err
 	}

@@ -60,7 +60,10 @@ func (s *Service) GetParametersForImport(ctx context.Context, c *Call, in *GetPa
 		Domain: d.Version, ValidTo: c.Now.Add(importLife).UnixMilli(), Algorithm: in.WrappingAlgorithm, KeySpec: in.WrappingKeySpec,
 		Account: k.Account, KeyID: k.ID, Region: s.cfg.Region,
 	}
-	w, err := s.cfg.HSM.Generate(ctx, hsm.DomainID(d.ID), keyspec.HSMWrappingKey(in.WrappingKeySpec), hsm.UseUnwrap, t.binding())
+	kind := keyspec.HSMWrappingKey(in.WrappingKeySpec)
+	w, err := generating(ctx, c, kind, func(ctx context.Context) (hsm.Wrapped, error) {
+		return s.cfg.HSM.Generate(ctx, hsm.DomainID(d.ID), kind, hsm.UseUnwrap, t.binding())
+	}, func(hsm.Wrapped) {})
 	if err != nil {
 		return nil, hsmFault(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keyspec"
 	"github.com/trentkms/trent/region/shape"
+	"github.com/trentkms/trent/region/work"
 )
 
 // hsmUse is the HSM's key type and usage of a key.
@@ -142,4 +143,17 @@ func hsmFault(err error) error {
 		return fault.KeyUnavailable(err)
 	}
 	return fault.From(err)
+}
+
+// generating runs the generation of a key. RSA takes seconds, so it waits for a turn and is given up at the
+// call's deadline; see work.Long.
+func generating[T any](ctx context.Context, c *Call, t hsm.KeyType, do func(context.Context) (T, error), discard func(T)) (T, error) {
+	if t.ModulusBits() == 0 {
+		return do(ctx)
+	}
+	made, err := work.Long(ctx, c.Work, do, discard)
+	if err != nil && ctx.Err() != nil && !errors.Is(err, fault.ServiceUnavailable) {
+		err = fault.Unavailable(err)
+	}
+	return made, err
 }

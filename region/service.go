@@ -80,13 +80,12 @@ type Service struct {
 	names   arn.Scope
 	keys    *hsm.Cache
 	// others is the connection with other regions, nil if there is none.
-	others         OtherRegions
-	replicaWait    time.Duration    // replicaTimeout; less where a test replicates to a stopped region
-	homeWatch      notify.Broadcast // identities were taken over
-	proxies        proxies
-	logins         logins
-	servedPolicies servedPolicies
-	holding        sync.Mutex // see HoldAct
+	others      OtherRegions
+	replicaWait time.Duration    // replicaTimeout; less where a test replicates to a stopped region
+	homeWatch   notify.Broadcast // identities were taken over
+	proxies     proxies
+	logins      logins
+	holding     sync.Mutex // see HoldAct
 	// storesChanged wakes the leader's work on key stores.
 	storesChanged notify.Signal
 	// purposeKeys are keys that belong to a version of the domain key, tokenKeys those of single session tokens.

@@ -9,12 +9,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/cache"
 	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/envelope"
@@ -429,25 +429,21 @@ func (s *Service) ServedSecret(ctx context.Context, st *fsm.State, row *fsm.Serv
 	return secret, err
 }
 
-// servedPolicies caches the parsed policies of served stores, with the text of each.
-type servedPolicies struct{ byText sync.Map }
+// servedPolicies are the parsed policies of served stores, by their text.
+var servedPolicies = cache.New[string, *ServedPolicy](cache.Shared, "served_policies")
 
 // ServedPolicy is the policy of a served store, nil if it has none.
 func (s *Service) ServedPolicy(row *fsm.ServedStore) (*ServedPolicy, error) {
 	if row.Policy == "" {
 		return nil, nil
 	}
-	type parsed struct {
-		text   string
-		policy *ServedPolicy
-	}
-	if known, ok := s.servedPolicies.byText.Load(row.Name); ok && known.(*parsed).text == row.Policy {
-		return known.(*parsed).policy, nil
+	if p, ok := servedPolicies.Get(row.Policy); ok {
+		return p, nil
 	}
 	p, err := ParseServedPolicy(row.Policy)
 	if err != nil {
 		return nil, err
 	}
-	s.servedPolicies.byText.Store(row.Name, &parsed{row.Policy, p})
+	servedPolicies.Put("", row.Policy, p)
 	return p, nil
 }

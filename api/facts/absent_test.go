@@ -41,7 +41,7 @@ func TestMissingPolicies(t *testing.T) {
 	}
 }
 
-// TestGrantCache: a grant is compiled once, until the cache is full and starts over.
+// TestGrantCache: a grant is compiled once.
 func TestGrantCache(t *testing.T) {
 	var c Grants
 	var rows [3]fsm.Grant
@@ -49,12 +49,8 @@ func TestGrantCache(t *testing.T) {
 		rows[i] = fsm.Grant{Grantee: fsm.GrantPrincipal{ARN: "arn:aws:iam::444455556666:root"}, Operations: fsm.GrantDescribeKey}
 		return c.Get(&rows[i], "key")
 	}
-	c.count.Store(maxGrants - 2)
 	first := get(0)
 	if c.Get(&fsm.Grant{}, "key") != nil || get(1) == first || get(0) != first {
 		t.Error("a grant is not found again")
-	}
-	if third := get(2); get(0) == first || get(2) != third {
-		t.Error("the cache has not started over once")
 	}
 }

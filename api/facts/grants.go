@@ -2,42 +2,31 @@ package facts
 
 import (
 	"iter"
-	"sync"
-	"sync/atomic"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/cache"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/policy"
 	"github.com/trentkms/trent/region/work"
 )
 
-// Grants compiles each grant once: a row of the state never changes. It is bounded: when it is full it starts over. The zero value is
-// empty; it is safe for concurrent use.
-type Grants struct {
-	m     sync.Map // *fsm.Grant -> *policy.Grant
-	count atomic.Int64
-}
+// Grants finds the grants that could allow a call. It is safe for concurrent use.
+type Grants struct{}
 
-const maxGrants = 50_000
+// grants has each grant compiled once: a row of the state never changes.
+var grants = cache.New[*fsm.Grant, *policy.Grant](cache.Shared, "grants")
 
 // costOfLookup is the work of one look-up of grants, in steps.
 const costOfLookup = 200
 
 // Get returns what [Grant] makes of a stored grant.
-func (c *Grants) Get(g *fsm.Grant, keyARN string) *policy.Grant {
-	if v, ok := c.m.Load(g); ok {
-		return v.(*policy.Grant)
+func (*Grants) Get(g *fsm.Grant, keyARN string) *policy.Grant {
+	compiled, ok := grants.Get(g)
+	if !ok {
+		compiled = Grant(g, keyARN)
+		grants.Put(g.Account, g, compiled)
 	}
-	compiled := Grant(g, keyARN)
-	if compiled == nil {
-		return nil
-	}
-	if c.count.Add(1) > maxGrants {
-		c.m.Clear()
-		c.count.Store(1)
-	}
-	c.m.Store(g, compiled)
 	return compiled
 }
 

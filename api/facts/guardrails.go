@@ -1,29 +1,24 @@
 package facts
 
 import (
-	"fmt"
-	"sync"
-
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/iam"
 	"github.com/trentkms/trent/region/policy"
+	"github.com/trentkms/trent/region/work"
 )
 
-// Guardrails compiles the guard rails of accounts, once for each row of the state. It is safe for concurrent use.
-type Guardrails struct {
-	m sync.Map // account -> *guarded
+// Guardrails finds the guard rails of accounts. It is safe for concurrent use.
+type Guardrails struct{}
+
+// Of is GuardrailsOf for work that has no budget.
+func (*Guardrails) Of(st *fsm.State, c *region.Caller) ([]*policy.Policy, error) {
+	return GuardrailsOf(nil, st, c)
 }
 
-// guarded are an account's guard rails with the row that they were made of.
-type guarded struct {
-	row      *fsm.AccountLimits
-	policies []*policy.Policy
-}
-
-// Of returns the guard rails that limit a caller: those of its account, the root user included. Services, bearers of providers' tokens and
+// GuardrailsOf returns the guard rails that limit a caller: those of its account, the root user included. Services, bearers of providers' tokens and
 // named operators belong to no account, and service-linked roles are not limited.
-func (g *Guardrails) Of(st *fsm.State, c *region.Caller) ([]*policy.Policy, error) {
+func GuardrailsOf(budget *work.Budget, st *fsm.State, c *region.Caller) (all []*policy.Policy, err error) {
 	switch c.Kind {
 	case region.PrincipalService, region.PrincipalWebIdentity, region.PrincipalOperator:
 		return nil, nil
@@ -32,17 +27,11 @@ func (g *Guardrails) Of(st *fsm.State, c *region.Caller) ([]*policy.Policy, erro
 	if row == nil || len(row.Guardrails) == 0 || c.Standing != nil && iam.OnlyForService(c.Standing.Identity) {
 		return nil, nil
 	}
-	if v, ok := g.m.Load(c.Account); ok && v.(*guarded).row == row {
-		return v.(*guarded).policies, nil
-	}
-	made := &guarded{row: row, policies: make([]*policy.Policy, len(row.Guardrails))}
-	for i := range row.Guardrails {
-		doc, err := policy.ParseStored(row.Guardrails[i].Document, policy.Guardrail)
-		if err != nil {
-			return nil, fmt.Errorf("the stored guard rail %s of account %s does not compile: %w", row.Guardrails[i].Name, c.Account, err)
+	all = make([]*policy.Policy, len(row.Guardrails))
+	for i := range all {
+		if all[i], err = Compile(budget, c.Account, policy.Guardrail, row.Guardrails[i].Document, nil); err != nil {
+			return nil, err
 		}
-		made.policies[i] = doc
 	}
-	g.m.Store(c.Account, made)
-	return made.policies, nil
+	return all, nil
 }

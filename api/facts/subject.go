@@ -1,9 +1,9 @@
 package facts
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
@@ -11,30 +11,32 @@ import (
 	"github.com/trentkms/trent/region/work"
 )
 
-// Subject is a caller as the policy engine sees it: its principal and its compiled policies. It is immutable.
+// Subject is a caller as the policy engine sees it: its principal and its compiled policies.
 type Subject struct {
 	Principal policy.Principal
 	// Identity has the policies of the caller's standing, in their order.
 	Identity []*policy.Policy
 	Boundary *policy.Policy
 	Session  []*policy.Policy
-
-	// compiled is how many documents of the caller's standing are, whole says that it is all of them.
-	compiled int
-	whole    bool
 }
 
 // errCompiling makes clients try again.
-var errCompiling = errors.New("the caller has more policies than one request may compile; the next ones go on")
+var errCompiling = errors.New("the caller has more policies than one request may compile; the next ones go on, if the caches have room for all of them")
 
-// SubjectOf compiles what decides about a caller, once per caller. A compiled policy can take some hundred times the memory of its document, and
-// a user can have a hundred of them: what would cost more than one request may is compiled over several, and the caller is told to try again.
+// SubjectOf returns what decides about a caller; see Load.
 func SubjectOf(c *region.Caller) (*Subject, error) {
-	known, _ := c.Engine.Load().(*Subject)
-	if known != nil && known.whole {
-		return known, nil
+	s := new(Subject)
+	if err := s.Load(nil, c); err != nil {
+		return nil, err
 	}
-	s := &Subject{Principal: policy.Principal{ARN: c.ARN, Account: c.Account}}
+	return s, nil
+}
+
+// Load makes s the subject of a caller, in the room that s.Identity has. A compiled policy can take some hundred
+// times the memory of its document, and a user can have a hundred of them: what would cost more than one request
+// may is compiled over several, and the caller is told to try again.
+func (s *Subject) Load(budget *work.Budget, c *region.Caller) (err error) {
+	*s = Subject{Principal: policy.Principal{ARN: c.ARN, Account: c.Account}, Identity: s.Identity[:0]}
 	p := &s.Principal
 	switch c.Kind {
 	case region.PrincipalRoot:
@@ -50,73 +52,38 @@ func SubjectOf(c *region.Caller) (*Subject, error) {
 	case region.PrincipalWebIdentity:
 		p.Kind, p.Account = policy.WebIdentity, ""
 	}
-	if c.Standing != nil {
-		p.IdentityID, p.IdentityARN = c.Standing.Identity.ID, c.Standing.IdentityARN
-	}
-	if known != nil {
-		s.Identity, s.Boundary, s.Session, s.compiled = slices.Clip(known.Identity), known.Boundary, slices.Clip(known.Session), known.compiled
-	}
-	if err := s.compile(documentsOf(c.Standing)); err != nil {
-		return nil, fault.Internal(err)
-	}
-	c.Engine.Store(s)
-	if !s.whole {
-		return nil, fault.Unavailable(errCompiling)
-	}
-	return s, nil
-}
-
-// document is a policy of a caller's standing.
-type document struct {
-	kind policy.Kind
-	*region.StandingPolicy
-}
-
-func documentsOf(d *region.Standing) []document {
+	d := c.Standing
 	if d == nil {
 		return nil
 	}
-	all := make([]document, 0, len(d.Policies)+len(d.Session)+1)
+	p.IdentityID, p.IdentityARN = d.Identity.ID, d.IdentityARN
+	steps := 0
+	compile := func(kind policy.Kind, of *region.StandingPolicy) (compiled *policy.Policy) {
+		text := cmp.Or(of.Document, nothing)
+		compiled, known := policies.Get(document{kind: kind, text: text})
+		if known || err != nil {
+			return compiled
+		}
+		if cost := policy.StoredCost(text); steps > 0 && steps+cost > work.Steps {
+			err = fault.Unavailable(errCompiling)
+		} else {
+			steps += cost
+			if compiled, err = Compile(budget, c.Account, kind, text, nil); errors.Is(err, fault.KMSInternalException) {
+				err = fault.Internal(fmt.Errorf("policy %s: %w", of.Name, errors.Unwrap(err)))
+			}
+		}
+		return compiled
+	}
 	for i := range d.Policies {
-		all = append(all, document{policy.IdentityPolicy, &d.Policies[i]})
+		s.Identity = append(s.Identity, compile(policy.IdentityPolicy, &d.Policies[i]))
 	}
 	if d.Boundary != nil {
-		all = append(all, document{policy.Boundary, d.Boundary})
+		s.Boundary = compile(policy.Boundary, d.Boundary)
 	}
 	for i := range d.Session {
-		all = append(all, document{policy.SessionPolicy, &d.Session[i]})
+		s.Session = append(s.Session, compile(policy.SessionPolicy, &d.Session[i]))
 	}
-	return all
-}
-
-// compile compiles the remaining documents: as many as one request may, and at least one.
-func (s *Subject) compile(all []document) error {
-	for steps := 0; s.compiled < len(all); s.compiled++ {
-		d := all[s.compiled]
-		cost := policy.StoredCost(d.Document)
-		if steps > 0 && steps+cost > work.Steps {
-			return nil
-		}
-		steps += cost
-		text := d.Document
-		if text == "" {
-			text = nothing
-		}
-		doc, err := policy.ParseStored(text, d.kind)
-		if err != nil {
-			return fmt.Errorf("the stored policy %s does not compile: %w", d.Name, err)
-		}
-		switch d.kind {
-		case policy.IdentityPolicy:
-			s.Identity = append(s.Identity, doc)
-		case policy.Boundary:
-			s.Boundary = doc
-		default:
-			s.Session = append(s.Session, doc)
-		}
-	}
-	s.whole = true
-	return nil
+	return err
 }
 
 // nothing is a policy that allows nothing. It stands in for a missing one: a deleted boundary must not count as none.

@@ -110,6 +110,8 @@ func (x *exchange) Translate(_ *pipeline.Request, err error) pipeline.Outcome {
 		cause, text = xks.ValidationException, "The request body could not be read."
 	case errors.Is(err, pipeline.ErrBusy), errors.Is(err, pipeline.ErrCrowded):
 		cause, text = xks.ThrottlingException, "Too many requests are in flight."
+	case errors.Is(err, fault.ThrottlingException):
+		cause, text = xks.ThrottlingException, fault.From(err).Message
 	case errors.Is(err, pipeline.ErrNoState):
 		cause, text = xks.DependencyTimeoutException, "The region cannot be read now."
 	case errors.Is(err, region.ErrServedCiphertext):

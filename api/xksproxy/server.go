@@ -50,6 +50,8 @@ type Config struct {
 	// MaxInFlight bounds the requests that are processed at one time; more are throttled. One store
 	// gets at most four fifths. 640 if 0.
 	MaxInFlight int
+	// Limits are shared with the node's other servers; nil for some of its own.
+	Limits *pipeline.Limits
 }
 
 // Server answers the External Key Store Proxy API. It is safe for concurrent use.
@@ -74,7 +76,9 @@ func New(cfg Config) *Server {
 		cfg.Metrics = NewMetrics()
 	}
 	// The proxy has slots of its own, since AWS KMS cannot wait for other clients. Send counts and logs.
-	p := pipeline.New(pipeline.Config{Service: cfg.Service, Audit: cfg.Audit, Usage: cfg.Usage, Slots: cfg.MaxInFlight, Timeout: timeout})
+	p := pipeline.New(pipeline.Config{
+		Service: cfg.Service, Audit: cfg.Audit, Usage: cfg.Usage, Limits: cfg.Limits, Slots: cfg.MaxInFlight, Timeout: timeout,
+	})
 	return &Server{cfg: cfg, pipeline: p, keys: sigv4.NewKeyCache[*fsm.ServedStore](fsm.MaxServedStores)}
 }
 
@@ -150,7 +154,7 @@ func (x *exchange) split(rest string) bool {
 
 // Decode implements pipeline.Protocol. The body is parsed only for a caller who is known.
 func (x *exchange) Decode(_ context.Context, r *pipeline.Request) (pipeline.Operation, error) {
-	r.Name, x.body = x.operation, r.Body
+	r.Name = x.operation
 	return x, nil
 }
 
@@ -160,6 +164,7 @@ func (x *exchange) Resolve(_ context.Context, r *pipeline.Request) (err error) {
 		return refuse(xks.InvalidStateException, "The key store is blocked by its operator.")
 	}
 	x.Wipe(nil) // of an earlier attempt
+	x.body = r.Body
 	if x.in, err = x.parse(); err != nil || x.operation == xks.GetHealthStatus {
 		return err
 	}
@@ -236,6 +241,7 @@ func (x *exchange) Wipe(out any) {
 	if d, ok := out.(*xks.DecryptResponse); ok {
 		clear(d.Plaintext)
 	}
+	x.in, x.body = nil, nil
 }
 
 // Authenticate implements pipeline.Protocol. Each store has a share of the slots.
@@ -243,7 +249,7 @@ func (x *exchange) Authenticate(ctx context.Context, r *pipeline.Request) (*regi
 	if x.store = r.Call.State.ServedStoreAt(x.path); x.store == nil {
 		return nil, refuse(xks.InvalidURIPathException, "There is no key store at this path.")
 	}
-	id, err := x.signer(ctx, r.Call.State)
+	id, err := x.signer(ctx, r.Call.State, r.Body)
 	if err != nil {
 		return nil, late(ctx, err)
 	}
@@ -252,7 +258,7 @@ func (x *exchange) Authenticate(ctx context.Context, r *pipeline.Request) (*regi
 }
 
 // signer is the credential of the store with which the request is signed.
-func (x *exchange) signer(ctx context.Context, st *fsm.State) (accessKeyID string, err error) {
+func (x *exchange) signer(ctx context.Context, st *fsm.State, body []byte) (accessKeyID string, err error) {
 	s := x.srv
 	failed := refuse(xks.AuthenticationFailedException, "The signature is not valid.")
 	sig, err := sigv4.Parse(x.r)
@@ -260,7 +266,7 @@ func (x *exchange) signer(ctx context.Context, st *fsm.State) (accessKeyID strin
 		return "", failed
 	}
 	scope := sig.Scope()
-	sum := sha256.Sum256(x.body)
+	sum := sha256.Sum256(body)
 	if err := sig.Check(s.cfg.Service.Now(), scope.Region, xks.Service); err != nil { // callers use the name of their own region
 		return "", failed
 	}

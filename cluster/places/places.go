@@ -60,6 +60,29 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
+// keptIdle is how many idle connections of an address Shed leaves.
+const keptIdle = 64
+
+// Shed closes half of the idle connections of the address that has the most, the oldest first. It is for a
+// process that runs out of memory, of which a request that is still arriving can take much.
+func (l *Listener) Shed() {
+	p := &l.places
+	var closed []*Conn
+	p.mu.Lock()
+	if len(p.order[idle].all) > 0 {
+		queue := &p.order[idle].all[0].conns[idle]
+		for keep := max(queue.n/2, keptIdle); queue.n > keep; {
+			closed = append(closed, queue.first)
+			p.move(queue.first, nil, idle)
+		}
+	}
+	p.mu.Unlock()
+	for _, c := range closed {
+		_ = c.Close()
+		p.displaced()
+	}
+}
+
 // Conn is a connection with a place. All methods are safe for concurrent use; on a nil one those of the place do nothing.
 type Conn struct {
 	net.Conn

@@ -328,3 +328,30 @@ func TestNetworks(t *testing.T) {
 		}
 	}
 }
+
+// TestShed: the address with the most idle connections loses half of them, the oldest first.
+func TestShed(t *testing.T) {
+	q := new(queued)
+	var all []*caller
+	for i := range 400 {
+		all = append(all, from(t, []string{"192.0.2.1", "192.0.2.2"}[i/300]))
+		q.all = append(q.all, all[i])
+	}
+	l := Listen(q, 1000, nil)
+	l.Shed()
+	for i := range all {
+		c, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i == 0 {
+			Of(c).Busy()
+		}
+	}
+	l.Shed()
+	for i, c := range all {
+		if want := i >= 1 && i <= 150; (c.closed > 0) != want {
+			t.Errorf("after Shed, connection %d is closed: %v, want %v", i, c.closed > 0, want)
+		}
+	}
+}

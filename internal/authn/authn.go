@@ -9,11 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/cache"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/fault"
@@ -31,7 +31,7 @@ type Authenticator struct {
 	service *region.Service
 	keys    *sigv4.KeyCache[*fsm.AccessKey]
 	// callers holds one Caller for each access key row in use.
-	callers sync.Map // access key id -> *known
+	callers *cache.Cache[string, known]
 	// sessions are those of temporary credentials in use.
 	sessions sessionCache
 	bearers
@@ -46,7 +46,8 @@ type known struct {
 // New makes the authenticator of a node.
 func New(s *region.Service, log *slog.Logger) *Authenticator {
 	return &Authenticator{
-		service: s, keys: sigv4.NewKeyCache[*fsm.AccessKey](keyCacheSize), sessions: newSessionCache(),
+		service: s, keys: sigv4.NewKeyCache[*fsm.AccessKey](keyCacheSize),
+		callers: cache.New[string, known](cache.Shared, "callers"), sessions: newSessionCache(),
 		bearers: bearers{service: s, log: log, source: oidc.NewSource(nil)},
 	}
 }
@@ -142,17 +143,14 @@ func forOthers(ctx context.Context) (context.Context, context.CancelFunc) {
 
 // caller returns the principal of an access key: the account's root user, or a user as it stands in the state.
 func (a *Authenticator) caller(st *fsm.State, row *fsm.AccessKey) (*region.Caller, error) {
-	if v, ok := a.callers.Load(row.ID); ok {
-		k := v.(*known)
-		if k.row == row && (k.caller.Standing == nil || k.caller.Standing.Current(st)) {
-			return k.caller, nil
-		}
+	if k, ok := a.callers.Get(row.ID); ok && k.row == row && (k.caller.Standing == nil || k.caller.Standing.Current(st)) {
+		return k.caller, nil
 	}
 	reads := []fsm.Read{{Doc: fsm.DocAccessKey, Name: row.ID, Version: row.Version}}
 	if name := region.ServiceOf(row); name != "" {
 		c := a.servicePrincipal(row, name, reads)
 		c.AccessKeyID = row.ID
-		a.callers.Store(row.ID, &known{row, c})
+		a.callers.Put(row.Account, row.ID, known{row, c})
 		return c, nil
 	}
 	c, err := a.principal(st, row.Account, row.Principal, nil, reads)
@@ -160,7 +158,7 @@ func (a *Authenticator) caller(st *fsm.State, row *fsm.AccessKey) (*region.Calle
 		return nil, err
 	}
 	c.AccessKeyID = row.ID
-	a.callers.Store(row.ID, &known{row, c})
+	a.callers.Put(row.Account, row.ID, known{row, c})
 	return c, nil
 }
 
@@ -218,7 +216,7 @@ func (a *Authenticator) Claimed(st *fsm.State, c *region.Claim, now time.Time) (
 		if row := st.Identity(s.Principal); s.Principal != region.RootPrincipal && (row == nil || row.Account != c.Account) {
 			return nil, denied
 		}
-		return a.sessionCaller(st, &opened{session: s}, c.AccessKeyID)
+		return a.newSessionCaller(st, s, c.AccessKeyID)
 	}
 	if row := st.Identity(c.Principal); c.Principal != region.RootPrincipal && (row == nil || row.Account != c.Account) {
 		return nil, denied

@@ -4,35 +4,39 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"sync"
-	"sync/atomic"
+	"strings"
 	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/cache"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )
 
-// maxSessions bounds the opened sessions that are kept.
-const maxSessions = 20_000
+// sessionID is the SHA-256 of a session's access key id and token.
+type sessionID [sha256.Size]byte
 
-// sessionCache keeps opened session tokens, so that the HSM opens each once. A cached session may have ended: each request checks that on
-// its own state.
+// sessionCache keeps opened session tokens, so that the HSM opens each once. A cached session may have ended:
+// each request checks that on its own state.
 type sessionCache struct {
-	opened *sync.Map // SHA-256 of access key id and token -> *opened
-	count  *atomic.Int64
-	keys   *sigv4.KeyCache[*region.Session]
+	opened  *cache.Cache[sessionID, *region.Session]
+	callers *cache.Cache[sessionID, *region.Caller]
+	keys    *sigv4.KeyCache[sessionID]
 }
 
-// opened is an opened token, without its secret, and the caller that was last made from it.
+// opened is an opened token, without its secret.
 type opened struct {
+	id      sessionID
 	session *region.Session
-	caller  atomic.Pointer[region.Caller]
 }
 
 func newSessionCache() sessionCache {
-	return sessionCache{opened: new(sync.Map), count: new(atomic.Int64), keys: sigv4.NewKeyCache[*region.Session](keyCacheSize)}
+	return sessionCache{
+		opened:  cache.New[sessionID, *region.Session](cache.Shared, "sessions"),
+		callers: cache.New[sessionID, *region.Caller](cache.Shared, "callers"),
+		keys:    sigv4.NewKeyCache[sessionID](keyCacheSize),
+	}
 }
 
 // session verifies a request that is signed with temporary credentials.
@@ -44,7 +48,7 @@ func (a *Authenticator) session(ctx context.Context, st *fsm.State, sig *sigv4.R
 	if err != nil {
 		return nil, fault.From(err)
 	}
-	key, err := a.sessions.keys.Get(sig.Scope(), o.session, func() ([]byte, error) {
+	key, err := a.sessions.keys.Get(sig.Scope(), o.id, func() ([]byte, error) {
 		ctx, cancel := forOthers(ctx)
 		defer cancel()
 		_, secret, err := a.service.OpenSession(ctx, st, sig.AccessKeyID, sig.SessionToken)
@@ -65,30 +69,35 @@ func (a *Authenticator) session(ctx context.Context, st *fsm.State, sig *sigv4.R
 }
 
 // open returns the session of a token.
-func (a *Authenticator) open(ctx context.Context, st *fsm.State, accessKeyID, token string) (*opened, error) {
-	id := sha256.Sum256([]byte(accessKeyID + "\x00" + token))
-	if v, ok := a.sessions.opened.Load(id); ok {
-		return v.(*opened), nil
+func (a *Authenticator) open(ctx context.Context, st *fsm.State, accessKeyID, token string) (opened, error) {
+	id := sessionID(sha256.Sum256([]byte(accessKeyID + "\x00" + token)))
+	if session, ok := a.sessions.opened.Get(id); ok {
+		return opened{id, session}, nil
 	}
 	session, secret, err := a.service.OpenSession(ctx, st, accessKeyID, token)
 	if err != nil {
-		return nil, err
+		return opened{}, err
 	}
 	secret.Wipe()
-	if a.sessions.count.Add(1) > maxSessions {
-		a.sessions.opened.Clear()
-		a.sessions.count.Store(1)
-	}
-	v, _ := a.sessions.opened.LoadOrStore(id, &opened{session: session})
-	return v.(*opened), nil
+	a.sessions.opened.Put(session.Account, id, session)
+	return opened{id, session}, nil
 }
 
 // sessionCaller is the principal of a session as it stands in the state.
-func (a *Authenticator) sessionCaller(st *fsm.State, o *opened, accessKeyID string) (*region.Caller, error) {
-	if c := o.caller.Load(); c != nil && c.Reads[0] == o.session.Origin(st) && (c.Standing == nil || c.Standing.Current(st)) {
+func (a *Authenticator) sessionCaller(st *fsm.State, o opened, accessKeyID string) (*region.Caller, error) {
+	c, ok := a.sessions.callers.Get(o.id)
+	if ok && c.Reads[0] == o.session.Origin(st) && (c.Standing == nil || c.Standing.Current(st)) {
 		return c, nil
 	}
-	s := o.session
+	c, err := a.newSessionCaller(st, o.session, strings.Clone(accessKeyID)) // it is a part of a header
+	if err != nil {
+		return nil, err
+	}
+	a.sessions.callers.Put(c.Account, o.id, c)
+	return c, nil
+}
+
+func (a *Authenticator) newSessionCaller(st *fsm.State, s *region.Session, accessKeyID string) (*region.Caller, error) {
 	reads := []fsm.Read{s.Origin(st)}
 	c, err := a.principal(st, s.Account, s.Principal, s, reads)
 	if err != nil {
@@ -108,6 +117,5 @@ func (a *Authenticator) sessionCaller(st *fsm.State, o *opened, accessKeyID stri
 		}
 	}
 	c.AccessKeyID = accessKeyID
-	o.caller.Store(c)
 	return c, nil
 }

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/cache"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/iamfault"
@@ -24,14 +24,10 @@ type bearers struct {
 	source  *oidc.Source
 	// warned limits the log's lines about issuers that cannot be reached: anyone who can reach the node can cause them.
 	warned throttle.Sampler
-
-	mu sync.Mutex
-	// offline are the parsed key sets of the providers that have one, by its text; at most maxOffline.
-	offline map[string]*oidc.KeySet
 }
 
-// maxOffline bounds how many parsed key sets are kept. Beyond that, they are parsed again.
-const maxOffline = 128
+// keySets are the parsed key sets of the providers that have one, by its text.
+var keySets = cache.New[string, *oidc.KeySet](cache.Shared, "key_sets")
 
 // Bearer is the caller that a token of one of an account's providers makes.
 func (b *bearers) Bearer(ctx context.Context, c *region.Call, account string, secret shape.Secret) (*region.Caller, error) {
@@ -64,29 +60,23 @@ func (b *bearers) verify(ctx context.Context, p *fsm.OIDCProvider, t *oidc.Token
 	if p.Keys == "" {
 		return b.source.Verify(ctx, oidc.Issuer{URL: "https://" + p.URL, Account: p.Account, Thumbprints: p.Thumbprints}, t)
 	}
-	set, err := b.keySet(p.Keys)
+	set, err := keySetOf(p)
 	if err != nil {
 		return err
 	}
 	return set.Verify(t)
 }
 
-// keySet parses a key set once.
-func (b *bearers) keySet(text string) (*oidc.KeySet, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if set := b.offline[text]; set != nil {
+// keySetOf parses a provider's key set once.
+func keySetOf(p *fsm.OIDCProvider) (*oidc.KeySet, error) {
+	if set, ok := keySets.Get(p.Keys); ok {
 		return set, nil
 	}
-	set, err := oidc.ParseKeySet([]byte(text))
-	if err != nil {
-		return nil, err
+	set, err := oidc.ParseKeySet([]byte(p.Keys))
+	if err == nil {
+		keySets.Put(p.Account, p.Keys, set)
 	}
-	if b.offline == nil || len(b.offline) >= maxOffline {
-		b.offline = make(map[string]*oidc.KeySet)
-	}
-	b.offline[text] = set
-	return set, nil
+	return set, err
 }
 
 // refuse returns the error of STS for a refused token, and logs the reason for the operator.

@@ -100,7 +100,8 @@ func (n *Node) openProxy() *xksproxy.Server {
 	m.Register(n.metrics)
 	return xksproxy.New(xksproxy.Config{
 		Service: n.service, Audit: n.audit, Usage: n.usage, Logger: n.log, Metrics: m, Version: Version, Fleet: n.fleet,
-		Ready: func() bool { return !n.draining.Load() && n.cluster.Healthy() == nil },
+		Limits: n.limits.Limits,
+		Ready:  func() bool { return !n.draining.Load() && n.cluster.Healthy() == nil },
 	})
 }
 

@@ -65,11 +65,13 @@ func (n *Node) OpenAddress(l config.Listener, h http.Handler) (*Listener, error)
 		names := clientNames(n.cfg, &l)
 		certs = &certificate{issue: func(ctx context.Context) (*tls.Certificate, error) { return n.members.ListenerCertificate(ctx, names) }}
 	}
-	opened, err := newListenerWith(places.Listen(patientListener{ln}, maxConnections, n.displaced(l.Name)), l, certs, h, n.log)
+	shared := places.Listen(patientListener{ln}, n.limits.connections(), n.displaced(l.Name))
+	opened, err := newListenerWith(shared, l, certs, h, n.log)
 	if err != nil {
 		return nil, err
 	}
 	n.addresses.Store(l.Name, ln.Addr())
+	n.listening.Store(l.Name, shared)
 	if opened.certs != nil {
 		n.certificates.add(l.Name, opened.certs)
 	}

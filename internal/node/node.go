@@ -64,6 +64,9 @@ type Node struct {
 	certificates  certificates
 	// addresses are those of the open listeners, by name.
 	addresses sync.Map
+	// listening has the *places.Listener of each listener, by name.
+	listening sync.Map
+	limits    *limits
 	// saved is when the last good snapshot was taken that the node saved by itself, in seconds since 1970, 0 if there is none.
 	saved atomic.Int64
 	// uploadFails is set while the command has not taken the newest snapshot.
@@ -109,6 +112,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	paceCollector()
 	n := &Node{cfg: cfg, log: log, outside: outside, metrics: newRegistry(), started: time.Now(), opened: make(chan struct{}), dismissed: make(chan struct{}), failed: make(chan error, 1)}
 	n.displacements = displacedMetric(n.metrics)
+	n.limits = newLimits(cfg, n.metrics)
 	n.life, n.end = context.WithCancel(context.Background())
 	n.serving, n.endStreams = context.WithCancel(n.life)
 	defer func() {
@@ -210,13 +214,14 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	registerNodeMetrics(n)
 	n.server = api.NewServer(api.Config{
 		Service: n.service, Audit: n.audit, Logger: log, Metrics: m,
-		MaxInFlight: cfg.Limits.MaxInFlight, Timeout: cfg.Limits.Timeout,
+		MaxInFlight: cfg.Limits.MaxInFlight, Timeout: cfg.Limits.Timeout, Limits: n.limits.Limits,
 		Quotas: cfg.Limits.Quotas, Lessor: lessor{n.members}, Operator: &api.OperatorAPI{Handler: n.adminHandler(), TrustRoot: cfg.Dev},
 		Services: n.auditAPIs(), Usage: n.usage,
 		PassOn: cfg.Dev || cfg.Federation != nil && cfg.Federation.OneEndpoint,
 	})
 	n.proxy = n.openProxy()
 	close(n.opened)
+	go n.watchLimits()
 	return n, nil
 }
 
@@ -246,7 +251,15 @@ func (n *Node) sink(index uint64, record []byte) error {
 	if len(record) == 0 {
 		return nil
 	}
-	return n.audit.AppendCommitted(index, bytes.Split(record, []byte{'\n'})...)
+	records := bytes.Split(record, []byte{'\n'})
+	select {
+	case <-n.opened:
+		if account := audit.Recipient(records[0]); account != "" {
+			n.limits.audit.Wrote(account, "", len(record))
+		}
+	default: // a replay writes nothing again
+	}
+	return n.audit.AppendCommitted(index, records...)
 }
 
 // syncSink makes the records durable before a snapshot lets raft forget the changes.
@@ -378,6 +391,7 @@ func (n *Node) Close(ctx context.Context) {
 		n.logClose("usage counts", n.usage.Close())
 	}
 	if n.audit != nil {
+		n.limits.Flush()
 		n.logClose("audit log", n.audit.Close(ctx))
 	}
 	n.marking.Wait()

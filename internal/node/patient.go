@@ -43,10 +43,13 @@ func patientOf(c net.Conn) *patientConn {
 type patientConn struct {
 	net.Conn
 	read, write patientDeadline
+	// stalled, if not nil, is called when the client has not read a response for stallAfter.
+	stalled func()
 
 	// These are guarded by read.mu.
 	paused   bool      // no read may begin
 	resumed  sync.Cond // paused is false, or the read deadline lies in the past
+	underWay bool      // a request is
 	requests int       // so far
 	timed    bool      // a timer runs that looks whether a request is a long one
 }
@@ -61,7 +64,7 @@ func (c *patientConn) Busy() {
 	}
 	c.read.mu.Lock()
 	defer c.read.mu.Unlock()
-	c.paused = true
+	c.paused, c.underWay = true, true
 	c.requests++
 	if !c.timed {
 		c.watchLater()
@@ -74,7 +77,7 @@ func (c *patientConn) Idle() {
 		return
 	}
 	c.read.mu.Lock()
-	c.paused = false
+	c.paused, c.underWay = false, false
 	c.read.mu.Unlock()
 }
 
@@ -93,6 +96,28 @@ func (c *patientConn) watchLater() {
 		default:
 			c.paused = false
 			c.resumed.Broadcast()
+			c.watchWrites(request, 0)
+		}
+	})
+}
+
+const stallAfter = time.Second
+
+// watchWrites looks, while a long request lasts, whether it still is in the write that it was in before.
+func (c *patientConn) watchWrites(request, before int) {
+	time.AfterFunc(stallAfter, func() {
+		c.read.mu.Lock()
+		over := !c.underWay || c.requests != request
+		c.read.mu.Unlock()
+		c.write.mu.Lock()
+		write := c.write.begun * min(c.write.waits, 1)
+		c.write.mu.Unlock()
+		switch {
+		case over || c.stalled == nil:
+		case write != 0 && write == before:
+			c.stalled()
+		default:
+			c.watchWrites(request, write)
 		}
 	})
 }
@@ -161,6 +186,7 @@ type patientDeadline struct {
 	passed bool      // armed lies in the past
 	over   bool      // wanted was set to a time in the past
 	waits  int       // reads or writes under way in the connection beneath
+	begun  int       // so far
 }
 
 // move sets a new deadline.
@@ -196,6 +222,7 @@ func (d *patientDeadline) begin() bool {
 		return false
 	}
 	d.waits++
+	d.begun++
 	return true
 }
 

@@ -26,7 +26,11 @@ type connection struct {
 // processed.
 func followRequests(srv *http.Server) {
 	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return context.WithValue(ctx, connectionKey{}, &connection{place: places.Of(c), patient: patientOf(c)})
+		conn := &connection{place: places.Of(c), patient: patientOf(c)}
+		if conn.patient != nil {
+			conn.patient.stalled = conn.place.Idle // a client that does not read is no work either
+		}
+		return context.WithValue(ctx, connectionKey{}, conn)
 	}
 	srv.ConnState = func(c net.Conn, s http.ConnState) {
 		if s == http.StateIdle {

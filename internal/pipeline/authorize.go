@@ -18,18 +18,15 @@ import (
 
 // authorizer is the one decision point: it makes region.Decisions, and operations need one for each of their targets.
 type authorizer struct {
-	service  *region.Service
-	policies policyCache
-	bound    boundCache
-	grants   facts.Grants
-	// guardrails are those of the accounts, compiled.
-	guardrails facts.Guardrails
+	service *region.Service
+	grants  facts.Grants
 	// actions holds the permissions with their prefix, so that no request has to build them.
 	actions sync.Map
 }
 
 // authorize decides every target of the call, and then asks the operation's own rule.
 func (r *Request) authorize() error {
+	defer r.decided()
 	c := &r.Call
 	for i := range c.Targets {
 		d, err := r.Decide(&c.Targets[i])
@@ -94,6 +91,7 @@ func (r *Request) denied(t *region.Target, action string, d *policy.Decision) er
 
 // AuthorizeEndpoint applies only the endpoint policy: to the call's targets, or without any to a permission.
 func (r *Request) AuthorizeEndpoint(permission string) error {
+	defer r.decided()
 	targets := r.Call.Targets
 	if len(targets) == 0 {
 		targets = []region.Target{{Permission: permission, ARN: "*"}}
@@ -148,11 +146,15 @@ func (r *Request) aboutCiphertext(t *region.Target) error {
 }
 
 // Question is what the policy engine is asked about a target. It is valid until the next one.
-func (r *Request) Question(t *region.Target) (*policy.Request, error) {
+func (r *Request) Question(t *region.Target) (req *policy.Request, err error) {
 	a := &r.p.authz
-	who, err := facts.SubjectOf(r.Call.Caller)
-	if err != nil {
-		return nil, err
+	who := &r.room.subject
+	if r.room.subjectOf != r.Call.Caller {
+		who.Identity = r.room.policies[:0]
+		if err := who.Load(r.Call.Work, r.Call.Caller); err != nil {
+			return nil, err
+		}
+		r.room.subjectOf = r.Call.Caller
 	}
 	r.room.context = facts.Conditions{Service: a.service, Call: &r.Call, Target: t, Connection: &r.Client, From: r.Client.Follower}
 	r.room.question = policy.Request{
@@ -160,20 +162,29 @@ func (r *Request) Question(t *region.Target) (*policy.Request, error) {
 		EncryptionContext: (*facts.ContextPairs)(&t.Conditions.EncryptionContext),
 		Identity:          who.Identity, Boundary: who.Boundary, Session: who.Session, Endpoint: r.Client.Policy, Work: r.Call.Work,
 	}
-	req := &r.room.question
-	if req.Guardrails, err = a.guardrails.Of(r.Call.State, r.Call.Caller); err != nil {
-		return nil, fault.Internal(err)
+	req = &r.room.question
+	if req.Guardrails, err = facts.GuardrailsOf(r.Call.Work, r.Call.State, r.Call.Caller); err != nil {
+		return nil, err
 	}
-	if t.Key == nil {
-		return a.onIdentity(req, t)
+	switch role := t.Identity; {
+	case t.Key != nil:
+		req.ResourcePolicy, err = a.keyPolicy(r.Call.Work, t.Key)
+		a.grants.Add(req, a.service.Partition(), r.Call.State, t)
+	case t.Assumed && role != nil:
+		req.ResourcePolicy, err = facts.Compile(r.Call.Work, role.Account, policy.TrustPolicy, role.Trust, role.TrustPrincipals)
 	}
-	doc, err := a.keyPolicy(t.Key)
-	if err != nil {
-		return nil, fault.Internal(fmt.Errorf("the stored policy of %s does not compile: %w", t.ARN, err))
-	}
-	req.ResourcePolicy = doc
-	a.grants.Add(req, a.service.Partition(), r.Call.State, t)
-	return req, nil
+	return req, err
+}
+
+func (a *authorizer) keyPolicy(budget *work.Budget, key *fsm.Key) (*policy.Policy, error) {
+	return facts.Compile(budget, key.Account, policy.KeyPolicy, key.Policy, key.PolicyPrincipals)
+}
+
+// decided ends a stretch of decisions before the request waits for something: it gives up its turn at the
+// processor, and the compiled policies, which the cache may evict meanwhile.
+func (r *Request) decided() {
+	r.work.Yield()
+	r.room.decision = decision{}
 }
 
 func (a *authorizer) action(permission string) string {

@@ -1,7 +1,6 @@
 package pipeline
 
 import (
-	"fmt"
 	"io"
 	"sync"
 
@@ -47,9 +46,6 @@ func (p *bufferPool) wipe(b *[]byte) {
 	p.put(b)
 }
 
-// maxBodyMemory bounds the bytes that bodies above the size of a pooled buffer take together.
-const maxBodyMemory = 256 << 20
-
 // TooLarge refuses a body of more than limit bytes.
 func TooLarge(limit int) error {
 	return fault.New(fault.RequestEntityTooLargeException, "The request body exceeds %d bytes.", limit)
@@ -80,9 +76,10 @@ func (r *Request) ReadBody(from io.Reader, limit int) error {
 // grow moves the body to a buffer of size bytes.
 func (r *Request) grow(size int) error {
 	if size > maxKept {
-		if r.reserved += int64(size); r.p.bodyMemory.Add(int64(size)) > maxBodyMemory {
-			return fault.Unavailable(fmt.Errorf("%w with large bodies", ErrBusy))
+		if !r.p.limits.take(r.p.limits.bodies, r.Client.network(), size-int(r.reserved)) {
+			return r.shed("bodies", ErrBusy)
 		}
+		r.reserved = int64(size)
 	}
 	grown := append(make([]byte, 0, size), *r.buf...)
 	clear(*r.buf)
@@ -93,7 +90,7 @@ func (r *Request) grow(size int) error {
 // dropBody wipes the body and gives its memory back.
 func (r *Request) dropBody() {
 	if r.reserved > 0 {
-		r.p.bodyMemory.Add(-r.reserved)
+		r.p.limits.bodies.Return(r.Client.network(), r.reserved)
 	}
 	if r.buf != nil {
 		bodyBuffers.wipe(r.buf)

@@ -26,11 +26,8 @@ func (e *edge) Allows(_ *region.Call, k *fsm.Key, permission string) bool {
 
 // CheckLockout implements region.Edge.
 func (e *edge) CheckLockout(c *region.Call, key *fsm.Key, doc *policy.Policy) error {
-	// The key as the conditions see it, but with the new policy, which no cache may store under the old one's version.
-	asked := *key
-	asked.PolicyPrincipals = nil
 	t := c.Targets[0]
-	t.Key, t.Account, t.ARN = &asked, key.Account, e.p.cfg.Service.KeyARN(key)
+	t.Key, t.Account, t.ARN = key, key.Account, e.p.cfg.Service.KeyARN(key)
 	req, err := (*Request)(e).Question(&t)
 	if err != nil {
 		return err
@@ -45,6 +42,7 @@ func (e *edge) Suits(permission string, spec shape.KeySpec, usage shape.KeyUsage
 
 // Claim implements region.Edge.
 func (e *edge) Claim(c *region.Call) region.Claim {
+	(*Request)(e).decided() // another region is asked next
 	m := region.Claim{
 		Account: c.Caller.Account, Principal: region.RootPrincipal, AccessKeyID: c.Caller.AccessKeyID, Session: c.Caller.Session,
 		SourceIP: e.Client.IP(), UserAgent: e.Client.UserAgent,
@@ -61,9 +59,13 @@ func (e *edge) Claim(c *region.Call) region.Claim {
 // Record implements region.Edge: the record of a change that will have succeeded, and those of the region's
 // own events that come with it, one a line.
 func (e *edge) Record(c *region.Call, out any) []byte {
-	lines := (*Request)(e).records(make([]byte, 0, firstBuffer), out)
+	r := (*Request)(e)
+	r.decided() // the change is proposed next
+	lines := r.records(make([]byte, 0, firstBuffer), out)
 	for _, ev := range c.Also {
 		lines = append(lines, InternalRecord(e.p.cfg.Service.Region(), ev))
 	}
-	return bytes.Join(lines, []byte{'\n'})
+	joined := bytes.Join(lines, []byte{'\n'})
+	r.p.limits.audit.Proposes(r.account(), r.principal(), len(joined))
+	return joined
 }

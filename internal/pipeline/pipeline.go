@@ -7,6 +7,7 @@
 //     every target, on a state that has every change acknowledged before;
 //   - no response to an authenticated caller leaves before its audit record is written; the record
 //     of a change is written by every node that applies it;
+//   - a tenant gets a fair share of slots, buffers, processors and the audit log, and no more;
 //   - bodies, inputs and outputs are wiped when the request ends;
 //   - a panic while a request is worked on ends only that request.
 package pipeline
@@ -20,7 +21,6 @@ import (
 	"net/http"
 	"runtime"
 	"runtime/debug"
-	"sync/atomic"
 	"time"
 
 	"github.com/trentkms/trent/api/throttle"
@@ -40,6 +40,7 @@ type Config struct {
 	Logger  *slog.Logger // nil for none
 	Metrics *Metrics     // nil for none
 	Usage   *usage.Store // nil for none
+	Limits  *Limits      // nil for some of its own
 	// Slots bounds the authenticated requests in flight, and apart from them those that wait to be
 	// authenticated.
 	Slots int
@@ -51,11 +52,11 @@ type Config struct {
 
 // Pipeline serves requests. It is safe for concurrent use.
 type Pipeline struct {
-	cfg        Config
-	authz      authorizer
-	slots      *slots
-	waiting    atomic.Int64 // requests before authentication
-	bodyMemory atomic.Int64 // bytes
+	cfg     Config
+	authz   authorizer
+	slots   *slots
+	waiting *waiting
+	limits  *Limits
 	// logged limits the log lines that anyone who reaches the node can cause.
 	logged throttle.Sampler
 }
@@ -66,7 +67,13 @@ func New(cfg Config) *Pipeline {
 	if cfg.Metrics == nil {
 		cfg.Metrics = NewMetrics()
 	}
-	return &Pipeline{cfg: cfg, authz: authorizer{service: cfg.Service}, slots: newSlots(int64(cfg.Slots))}
+	if cfg.Limits == nil {
+		cfg.Limits = NewLimits(LimitsConfig{})
+	}
+	return &Pipeline{
+		cfg: cfg, authz: authorizer{service: cfg.Service}, limits: cfg.Limits,
+		slots: newSlots(int64(cfg.Slots)), waiting: newWaiting(int64(cfg.Slots)),
+	}
 }
 
 // Serve takes one request from its first byte to its response. ctx ends when the client leaves.
@@ -93,7 +100,8 @@ func (r *Request) run(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.p.cfg.Timeout)
 	defer cancel()
-	r.work = work.New(ctx)
+	r.work = work.NewQueued(ctx, (*turns)(r))
+	defer r.work.Yield() // after a panic
 	if r.op, err = r.protocol.Decode(ctx, r); err != nil {
 		return err
 	}
@@ -120,6 +128,7 @@ func (r *Request) retry(ctx context.Context) error {
 	defer func() { unlock() }()
 	for n := 1; ; n++ {
 		err := r.attempt(ctx)
+		r.decided()
 		if _, met := errors.AsType[*region.RetryError](err); !met {
 			return err
 		}
@@ -141,7 +150,13 @@ func (r *Request) attempt(ctx context.Context) (err error) {
 	if err := r.readState(ctx); err != nil {
 		return err
 	}
-	if r.Call.Caller, err = r.protocol.Authenticate(ctx, r); err != nil {
+	r.Call.Caller, err = r.protocol.Authenticate(ctx, r)
+	if c := r.Call.Caller; c != nil && c.Web != nil {
+		r.Tenant = c.Account + "/web" // a provider gives tokens to strangers too, who must not take the account's share
+	} else if c != nil {
+		r.Tenant = cmp.Or(r.Tenant, c.Account)
+	}
+	if err != nil {
 		return err
 	}
 	if err := r.admit(); err != nil {
@@ -159,6 +174,7 @@ func (r *Request) attempt(ctx context.Context) (err error) {
 	if err := r.throttle(ctx, TargetQuotas); err != nil {
 		return err
 	}
+	r.allowed = true
 	r.Output, err = r.op.Perform(ctx, r)
 	return err
 }
@@ -196,13 +212,28 @@ func (r *Request) fail(err error) {
 	}
 }
 
-// respond counts the request and sends its response.
+// respond counts the request and sends its response. A large one takes memory until the client has read it;
+// without room for it, it is lost like one on a broken connection, and the client is told to try again.
 func (r *Request) respond() {
 	buf := responseBuffers.get()
 	defer responseBuffers.wipe(buf)
 	*buf = r.protocol.Encode(r, *buf)
+	if size := cap(*buf); len(*buf) > largeResponse {
+		pool, tenant := r.p.limits.responses, r.Tenant
+		if r.Call.Caller == nil {
+			pool, tenant = r.p.limits.anonymous, r.Client.network()
+		}
+		if r.p.limits.take(pool, tenant, size) {
+			defer pool.Return(tenant, int64(size))
+		} else {
+			clear(*buf)
+			r.fail(r.shed("responses", ErrCrowded))
+			*buf = r.protocol.Encode(r, nil)
+		}
+	}
 	r.p.cfg.Metrics.served(r, len(*buf)+r.Streamed)
 	r.count()
 	r.logFailure()
+	r.finish()
 	r.protocol.Send(r, *buf)
 }

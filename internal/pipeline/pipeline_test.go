@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -25,19 +26,20 @@ func TestBodyMemory(t *testing.T) {
 	}{
 		{text(limit), 0, nil},
 		{text(limit + 1), 0, fault.RequestEntityTooLargeException},
-		{text(maxKept / 4), maxBodyMemory, nil},
-		{text(maxKept + 1), maxBodyMemory, fault.ServiceUnavailable},
+		{text(maxKept / 4), maxBodies, nil},
+		{text(maxKept + 1), maxBodies, fault.ServiceUnavailable},
 		{iotest.TimeoutReader(text(9)), 0, fault.RequestAbortedException},
 	} {
-		r := &Request{p: new(Pipeline)}
-		r.p.bodyMemory.Store(c.taken)
+		r := &Request{p: New(Config{})}
+		bodies := r.p.limits.bodies
+		bodies.Take("another", c.taken, maxBodies)
 		err := r.ReadBody(c.body, limit)
 		body := *r.buf
 		r.dropBody()
 		r.dropBody()
-		if !errors.Is(err, c.want) || r.p.bodyMemory.Load() != c.taken || bytes.Contains(body, []byte("x")) {
+		if !errors.Is(err, c.want) || bodies.Taken() != c.taken || bytes.Contains(body, []byte("x")) {
 			t.Errorf("ReadBody(body %d) = %v and leaves %d bytes taken, want %v, %d and a wiped body",
-				i, err, r.p.bodyMemory.Load(), c.want, c.taken)
+				i, err, bodies.Taken(), c.want, c.taken)
 		}
 	}
 	small := []byte("xxxx")
@@ -66,5 +68,38 @@ func TestQuotasCountOnce(t *testing.T) {
 	}
 	if want := []Stage{CallerQuotas, TargetQuotas}; !slices.Equal(op.stages, want) {
 		t.Errorf("three attempts are throttled at %v, want %v", op.stages, want)
+	}
+}
+
+// A network that floods the node before authentication gets four fifths of the room, for requests and for bodies.
+func TestNetworksShare(t *testing.T) {
+	p := New(Config{Slots: 100, Limits: NewLimits(LimitsConfig{Memory: 160 << 20})})
+	body := strings.Repeat("x", 100<<10)
+	for name, c := range map[string]struct {
+		take func(*Request) error
+		want int
+	}{
+		"arrive":   {(*Request).arrive, 100},
+		"ReadBody": {func(r *Request) error { return r.ReadBody(strings.NewReader(body), len(body)) }, 82},
+	} {
+		var held []*Request
+		take := func(addr string) bool {
+			held = append(held, &Request{p: p, Client: Client{Addr: addr}})
+			return c.take(held[len(held)-1]) == nil
+		}
+		n := 0
+		for take(fmt.Sprintf("[2001:db8::%x]:1", n)) {
+			n++
+		}
+		// Two networks, since one can have the flood's hash.
+		if other := take("192.0.2.1:1") || take("[2001:db8:1::1]:1"); n != c.want || !other {
+			t.Errorf("%s succeeds %d times for a network, and then for another: %v, want %d and true", name, n, other, c.want)
+		}
+		for _, r := range held {
+			r.finish()
+		}
+	}
+	if waiting, bytes := p.waiting.total.Load(), p.limits.bodies.Taken(); waiting != 0 || bytes != 0 {
+		t.Errorf("afterwards %d requests wait and %d bytes are taken, want none", waiting, bytes)
 	}
 }

@@ -24,9 +24,10 @@ type Protocol interface {
 	Authenticate(ctx context.Context, r *Request) (*region.Caller, error)
 	// Translate puts an error of any step into the protocol's words.
 	Translate(r *Request, err error) Outcome
-	// Encode appends the response to buf: the error of r.Outcome if there is one, else r.Output.
+	// Encode appends the response to buf: the error of r.Outcome if there is one, else r.Output. It is called
+	// again with an error if there is no room for the response.
 	Encode(r *Request, buf []byte) []byte
-	// Send writes the response, and must not keep it.
+	// Send writes the response, and must not keep it. The request has no slot, body, call or output any more.
 	Send(r *Request, response []byte)
 }
 
@@ -40,7 +41,7 @@ type Operation interface {
 	// Describe completes the audit record, which has caller, client and error already. output is nil
 	// after a failure.
 	Describe(r *Request, record *audit.Record, output any)
-	// Wipe overwrites the secrets of input and output.
+	// Wipe overwrites the secrets of input and output, and lets go of both.
 	Wipe(output any)
 }
 

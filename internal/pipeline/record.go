@@ -25,19 +25,37 @@ func (r *Request) Audit() (err error) {
 	}
 	defer catch(&err)
 	r.audited = true
-	out := r.Output
-	if r.Outcome.Err != nil {
-		out = nil
-	}
 	buf := recordBuffers.get()
 	defer recordBuffers.put(buf)
-	lines := r.records(*buf, out)
+	var lines [][]byte
+	if r.Outcome.Err != nil && !r.allowed {
+		lines = r.recordRefusal(*buf)
+	} else {
+		lines = r.recordAllowed(*buf)
+	}
+	if len(lines) == 0 {
+		return nil
+	}
 	*buf = lines[0]
 	// A client that leaves does not undo what was done.
 	if err := r.p.cfg.Audit.Append(context.Background(), lines...); err != nil {
 		return fault.Unavailable(fmt.Errorf("%w: %w", ErrNoRecord, err))
 	}
 	return nil
+}
+
+// recordAllowed renders the records of a call that was allowed, whether or not it has succeeded.
+func (r *Request) recordAllowed(buf []byte) [][]byte {
+	out, size := r.Output, 0
+	if r.Outcome.Err != nil {
+		out = nil
+	}
+	lines := r.records(buf, out)
+	for _, line := range lines {
+		size += len(line)
+	}
+	r.p.limits.audit.Wrote(r.account(), r.principal(), size)
+	return lines
 }
 
 // records renders the record for the caller's account into buf. A success on the keys or the role of other

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -32,7 +33,7 @@ type Request struct {
 	// Name is the operation's name in the audit record. Label is that in the metrics, and never the
 	// client's own text.
 	Name, Label string
-	// Tenant names the share of the slots that the request takes, if it is not the caller's account.
+	// Tenant is whose shares the request takes: the caller's account, unless Authenticate names another.
 	Tenant  string
 	Call    region.Call // of the current attempt
 	Output  any
@@ -45,27 +46,37 @@ type Request struct {
 	op         Operation
 	event      string
 	buf        *[]byte // holds Body
-	reserved   int64   // bytes of Pipeline.bodyMemory
+	reserved   int64   // bytes of Limits.bodies
 	work       work.Budget
 	lock       cluster.Gate  // held for the last attempt
-	waits      bool          // counts in Pipeline.waiting
+	waits      *atomic.Int64 // counts it among those that wait to be authenticated
 	slot       *atomic.Int64 // nil before the request is admitted
 	counted    Stage
+	allowed    bool
 	audited    bool
 	unrecorded bool
+	room       room
+}
 
-	// room is what nearly every request needs once: one allocation instead of a dozen.
-	room struct {
-		targets   [1]region.Target
-		decisions [1]region.Decision
-		resources [1]region.Resource
-		reads     [1]fsm.Read
-		context   facts.Conditions
-		question  policy.Request
-		record    audit.Record
-		tls       audit.TLSDetails
-		lines     [1][]byte
-	}
+// room is what nearly every request needs once: one allocation instead of a dozen.
+type room struct {
+	targets   [1]region.Target
+	decisions [1]region.Decision
+	resources [1]region.Resource
+	reads     [1]fsm.Read
+	decision
+	record audit.Record
+	tls    audit.TLSDetails
+	lines  [1][]byte
+}
+
+// decision is the room for the policy engine.
+type decision struct {
+	subjectOf *region.Caller
+	subject   facts.Subject
+	policies  [8]*policy.Policy
+	context   facts.Conditions
+	question  policy.Request
 }
 
 var requests = sync.Pool{New: func() any { return new(Request) }}
@@ -78,19 +89,26 @@ func (p *Pipeline) newRequest(ctx context.Context, client Client, protocol Proto
 	return r
 }
 
-// release ends the request. Goroutines that outlive it only have a context and rows of the state.
-func (r *Request) release() {
+// finish gives back all that the request holds but its response, which a client can leave unread for a minute.
+func (r *Request) finish() {
+	r.work.Yield()
 	r.leave()
 	r.dropBody()
 	if r.op != nil {
 		r.op.Wipe(r.Output)
 	}
+	r.op, r.Output, r.Call, r.room = nil, nil, region.Call{}, room{}
+}
+
+// release ends the request. Goroutines that outlive it only have a context and rows of the state.
+func (r *Request) release() {
+	r.finish()
 	*r = Request{}
 	requests.Put(r)
 }
 
-// logFailure tells the operator of a request that failed. Refusals for overload, and whatever happens
-// before the caller is known, come one a second.
+// logFailure tells the operator of a request that failed. What clients can cause at will comes one a second:
+// refusals for overload, requests that were given up, and whatever happens before the caller is known.
 func (r *Request) logFailure() {
 	o, log, level := &r.Outcome, r.p.cfg.Logger, slog.LevelDebug
 	if o.Status >= http.StatusInternalServerError {
@@ -100,7 +118,8 @@ func (r *Request) logFailure() {
 		return
 	}
 	attrs := []any{"operation", r.Label, "requestID", r.ID, "code", o.Code, "fault", o.Err}
-	if level == slog.LevelError && (r.unrecorded || r.Call.Caller == nil) {
+	gaveUp := errors.Is(o.Err, context.Canceled) || errors.Is(o.Err, context.DeadlineExceeded)
+	if level == slog.LevelError && (gaveUp || r.unrecorded || r.Call.Caller == nil) {
 		ok, more := r.p.logged.Tell(time.Now(), throttle.Key{})
 		if !ok {
 			return
@@ -173,4 +192,15 @@ func (c *Client) Lookup(k *policy.Key) policy.Values {
 		return policy.NonEmpty(c.Referer)
 	}
 	return policy.Absent()
+}
+
+// network stands for the client before its caller is known: its address, of IPv6 the first 64 bits.
+func (c *Client) network() string {
+	ip := c.IP()
+	if !strings.Contains(ip, ":") {
+		return ip
+	}
+	addr, _ := netip.ParseAddr(ip) // what is no address counts as one network
+	network, _ := addr.WithZone("").Prefix(64)
+	return network.String()
 }

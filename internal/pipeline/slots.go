@@ -1,12 +1,12 @@
 package pipeline
 
 import (
-	"cmp"
+	"hash/maphash"
 	"maps"
 	"sync"
 	"sync/atomic"
 
-	"github.com/trentkms/trent/region/fault"
+	"github.com/trentkms/trent/internal/fair"
 )
 
 // slots bounds the authenticated requests worked on at one time, in all and for each account, so that a tenant that floods the
@@ -20,9 +20,6 @@ type slots struct {
 	growing  sync.Mutex
 }
 
-// fairShare is how many requests an account may have in flight for each slot that is free.
-const fairShare = 4
-
 func newSlots(limit int64) *slots {
 	a := &slots{max: limit}
 	a.accounts.Store(&map[string]*atomic.Int64{})
@@ -33,7 +30,7 @@ func newSlots(limit int64) *slots {
 func (a *slots) enter(account string) *atomic.Int64 {
 	own := a.of(account)
 	free := a.max - (a.total.Add(1) - 1)
-	if n := own.Add(1) - 1; free <= 0 || n >= fairShare*free {
+	if n := own.Add(1) - 1; free <= 0 || n >= fair.Factor*free {
 		a.leave(own)
 		return nil
 	}
@@ -63,10 +60,25 @@ func (a *slots) of(account string) *atomic.Int64 {
 	return c
 }
 
+// waiting bounds the requests that wait to be authenticated, by the rule of slots. Networks take the place of
+// accounts; there are too many to list, so those with the same hash count as one.
+type waiting struct {
+	max      int64
+	seed     maphash.Seed
+	total    atomic.Int64
+	networks [1024]atomic.Int64
+}
+
+// newWaiting lets one network, such as that of a load balancer, have n requests waiting.
+func newWaiting(n int64) *waiting { return &waiting{max: n + n/fair.Factor, seed: maphash.MakeSeed()} }
+
 // arrive counts a request as one that waits to be authenticated, unless too many do.
 func (r *Request) arrive() error {
-	if r.waits = true; r.p.waiting.Add(1) > r.p.slots.max {
-		return fault.Unavailable(ErrBusy)
+	w := r.p.waiting
+	r.waits = &w.networks[maphash.String(w.seed, r.Client.network())%uint64(len(w.networks))]
+	if free := w.max - (w.total.Add(1) - 1); r.waits.Add(1)-1 >= fair.Factor*free {
+		r.leave()
+		return r.shed("authentication", ErrBusy)
 	}
 	return nil
 }
@@ -76,24 +88,24 @@ func (r *Request) admit() error {
 	if r.slot != nil {
 		return nil
 	}
-	tenant := cmp.Or(r.Tenant, r.Call.Caller.Account)
-	if r.Call.Caller.Web != nil {
-		tenant = "" // bearers of providers' tokens have one share together
-	}
 	r.leave()
-	if r.slot = r.p.slots.enter(tenant); r.slot == nil {
-		r.OmitRecord() // a flood must not fill the audit log; the metrics count it
-		r.p.cfg.Metrics.crowded.WithLabelValues(tenant).Inc()
-		return fault.Unavailable(ErrCrowded)
+	if r.slot = r.p.slots.enter(r.Tenant); r.slot == nil {
+		r.p.cfg.Metrics.crowded.WithLabelValues(r.Tenant).Inc()
+		return r.shed("slots", ErrCrowded)
 	}
-	return nil
+	if r.slot.Load() > slotsWhenShort && r.p.limits.memoryShort() {
+		return r.shed("memory", ErrCrowded)
+	}
+	r.p.limits.saw(r.slot, r.Start)
+	return r.admitToAuditLog()
 }
 
 // leave gives back what arrive or admit has taken.
 func (r *Request) leave() {
-	if r.waits {
-		r.p.waiting.Add(-1)
-		r.waits = false
+	if r.waits != nil {
+		r.waits.Add(-1)
+		r.p.waiting.total.Add(-1)
+		r.waits = nil
 	}
 	if r.slot != nil {
 		r.p.slots.leave(r.slot)

@@ -1,5 +1,5 @@
 // Package work bounds what one request may cost a node: steps of the processor, bytes of the answer, and the time until its deadline or
-// until its client has left.
+// until its client has left. A request that does many steps takes turns with the expensive work of others.
 //
 // It guarantees: whatever a request charges after its budget is used up is refused, so that a loop that asks before each round ends. A
 // budget belongs to the request's goroutine and travels with the call.
@@ -31,6 +31,10 @@ type Budget struct {
 	look  int             // the steps left at which the context is looked at next
 	bytes int             // left
 	err   error
+
+	queue    Queue // nil for none
+	turn     Turn  // that the request holds
+	prepared int   // steps
 }
 
 // New is the budget of a request that is worked on under ctx.
@@ -54,7 +58,9 @@ func (b *Budget) goOn() bool {
 	case b.steps < 0:
 		b.err = ErrSpent
 	case b.ctx != nil:
-		b.err = b.ctx.Err()
+		if b.err = b.ctx.Err(); b.err == nil {
+			b.err = b.Expensive()
+		}
 	}
 	if b.err != nil {
 		b.look = Steps + 1 // whatever comes is refused here

@@ -139,8 +139,11 @@ type Audit struct {
 	KeepSize    int64  `hcl:"keep_size,optional"` // bytes of closed segments; the oldest go first; 0: no limit
 	Compress    bool   `hcl:"compress,optional"`  // closed segments
 
-	// SyncInterval is Interval parsed, MaxAge SegmentAge.
-	SyncInterval, MaxAge time.Duration
+	// ProtectFor is how long no account can make the records of others leave the log; "0s": not at all.
+	ProtectFor string `hcl:"protect_for,optional"`
+
+	// SyncInterval is Interval parsed, MaxAge SegmentAge, Window ProtectFor.
+	SyncInterval, MaxAge, Window time.Duration
 }
 
 // Limits bounds the work of a node.
@@ -449,6 +452,11 @@ func (a *Audit) complete(base, dataDir string) error {
 	}
 	if a.MaxAge, err = duration(a.SegmentAge, 24*time.Hour); err != nil {
 		return fmt.Errorf("segment_age: %w", err)
+	}
+	if off, parseErr := time.ParseDuration(a.ProtectFor); parseErr != nil || off != 0 {
+		if a.Window, err = duration(a.ProtectFor, time.Hour); err != nil {
+			return fmt.Errorf("protect_for: %w", err)
+		}
 	}
 	setDefault(&a.SegmentSize, 64<<20)
 	if a.SegmentSize < 1<<20 {

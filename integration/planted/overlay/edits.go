@@ -28,7 +28,7 @@ var edits = []edit{
 		find: `if err := op.States.Check(facts, t.ARN);`,
 		with: `if planted.Bug(planted.StaleKeyState) { facts = planted.First(k.srv, t.ARN, facts) }; $0`},
 	{bug: planted.StalePolicy, pkg: "internal/pipeline",
-		find: `keyPolicy(key *fsm.Key) (*policy.Policy, error) {`,
+		find: `keyPolicy(budget *work.Budget, key *fsm.Key) (*policy.Policy, error) {`,
 		with: `$0 if planted.Bug(planted.StalePolicy) { key = planted.First(a, key.ID, key) };`},
 
 	{bug: planted.EarlyAnswer, pkg: "region",

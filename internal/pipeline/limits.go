@@ -1,0 +1,138 @@
+package pipeline
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/trentkms/trent/internal/fair"
+	"github.com/trentkms/trent/region/fault"
+	"github.com/trentkms/trent/region/work"
+)
+
+// Limits are what the requests of all pipelines of a node share.
+type Limits struct {
+	memoryShort func() bool
+	queue       *fair.Queue
+	audit       *fair.Audit
+	counts      refusalCounts
+	// Bodies are shared by the client's network, since they are read before the caller is known. So are
+	// the responses to unknown callers, apart from those to accounts.
+	bodies, responses, anonymous *fair.Bytes
+
+	lastTenant atomic.Pointer[atomic.Int64] // its slots
+	mixedAt    atomic.Int64                 // when the tenant last changed, in Unix seconds
+
+	refused *prometheus.CounterVec
+	worked  *prometheus.CounterVec
+}
+
+// LimitsConfig describes a node. The zero value is one without limits of memory and audit log.
+type LimitsConfig struct {
+	// Memory is what the process may use, in bytes. MemoryShort reports whether load must be shed.
+	Memory      int64
+	MemoryShort func() bool
+	Audit       *fair.Audit
+}
+
+const (
+	// The bytes of all large bodies, and of all large responses that clients have yet to read.
+	maxBodies, maxResponses = 256 << 20, 256 << 20
+	// largeResponse is the size from which a response counts. The connections bound the smaller ones.
+	largeResponse = 16 << 10
+	// While memory is short, a tenant keeps some slots and bytes: only one who wants more is refused.
+	slotsWhenShort, bytesWhenShort = 16, 2 << 20
+	// aloneAfter is how many seconds after the last request of another tenant one counts as alone.
+	aloneAfter = 10
+)
+
+// NewLimits makes the limits of a node.
+func NewLimits(cfg LimitsConfig) *Limits {
+	memory := cmp.Or(cfg.Memory, math.MaxInt64)
+	l := &Limits{
+		memoryShort: cfg.MemoryShort, audit: cmp.Or(cfg.Audit, fair.NewAudit(0)),
+		bodies:    fair.NewBytes(min(maxBodies, memory/16)),
+		responses: fair.NewBytes(min(maxResponses, memory/16)),
+		anonymous: fair.NewBytes(min(maxResponses, memory/16) / 4),
+		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "trent_limit_refused_total",
+			Help: "Requests refused because their account, or without one their address, had its share of a resource.",
+		}, []string{"resource", "account"}),
+		worked: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "trent_expensive_seconds_total", Help: "Time that expensive work has held a processor, by account.",
+		}, []string{"account"}),
+	}
+	if l.memoryShort == nil {
+		l.memoryShort = func() bool { return false }
+	}
+	l.queue = fair.NewQueue(runtime.GOMAXPROCS(0), func() bool { return time.Now().Unix()-l.mixedAt.Load() > aloneAfter })
+	return l
+}
+
+// Register adds the metrics to a registry.
+func (l *Limits) Register(r prometheus.Registerer) {
+	gauge := func(name, help string, value func() int64) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value()) })
+	}
+	r.MustRegister(l.refused, l.worked,
+		gauge("trent_expensive_waiting", "Requests that wait for a turn at expensive work.",
+			func() int64 { return int64(l.queue.Waiting()) }),
+		gauge("trent_request_body_bytes", "Memory of large request bodies.", l.bodies.Taken),
+		gauge("trent_response_unsent_bytes", "Memory of large responses that clients have yet to read.",
+			func() int64 { return l.responses.Taken() + l.anonymous.Taken() }),
+	)
+}
+
+// saw notes the tenant of a request, by its slots.
+func (l *Limits) saw(tenant *atomic.Int64, at time.Time) {
+	if last := l.lastTenant.Load(); last != tenant {
+		l.lastTenant.Store(tenant)
+		if last != nil && l.mixedAt.Load() != at.Unix() {
+			l.mixedAt.Store(at.Unix())
+		}
+	}
+}
+
+// take gives a tenant bytes of a buffer.
+func (l *Limits) take(of *fair.Bytes, tenant string, n int) bool {
+	if l.memoryShort() {
+		return of.Take(tenant, int64(n), bytesWhenShort)
+	}
+	return of.Take(tenant, int64(n), math.MaxInt64)
+}
+
+// shed counts a request that is refused for a resource, and returns its error.
+func (r *Request) shed(resource string, cause error) error {
+	r.p.limits.refused.WithLabelValues(resource, r.Tenant).Inc()
+	r.OmitRecord() // a flood must not fill the audit log
+	return fault.Unavailable(fmt.Errorf("%w (%s)", cause, resource))
+}
+
+// turns is the queue for expensive work as a request sees it.
+type turns Request
+
+// Wait implements work.Queue.
+func (r *turns) Wait(ctx context.Context, long bool) (work.Turn, error) {
+	l := r.p.limits
+	t, err := l.queue.Wait(ctx, r.Tenant, long)
+	if err != nil {
+		l.refused.WithLabelValues("processor", r.Tenant).Inc()
+		return nil, fault.Unavailable(fmt.Errorf("waiting for a turn at expensive work: %w", err))
+	}
+	return &turn{t, l.worked.WithLabelValues(r.Tenant)}, nil
+}
+
+// turn can outlive its request.
+type turn struct {
+	*fair.Turn
+	worked prometheus.Counter
+}
+
+// Done implements work.Turn.
+func (t *turn) Done() { t.worked.Add(t.Turn.Done().Seconds()) }
