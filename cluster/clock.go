@@ -162,6 +162,7 @@ func (c *clocks) off(cfg raft.Configuration, self raft.ServerID, state stamp) (d
 func (n *Node) askClocks() {
 	for _, v := range raftVoters(raft.Configuration{Servers: n.Known()}) {
 		if v.ID == n.server || time.Since(n.clocks.heard(v.ID)) < n.cfg.PingInterval {
+			n.unheard.Delete(v.ID) // a round has heard it
 			continue
 		}
 		if _, asking := n.asking.LoadOrStore(v.ID, true); asking {

@@ -20,6 +20,8 @@ const (
 	ErrNotLeader = refusal("another node leads the group; send the write there")
 	// ErrNoLeader: no leader was found, or the new one had not opened its term, before the deadline.
 	ErrNoLeader = refusal("the group has no leader; retry, and check that a majority of the nodes is up if it lasts")
+	// ErrLeaderUnreachable: this node hears its leader, and has not been able to reach it for a while.
+	ErrLeaderUnreachable = refusal("this node hears the leader but cannot reach it, so it cannot write; check that the leader's cluster port is open to it")
 	// ErrTooBusy: too many proposals wait, or the log did not take this one before the deadline.
 	ErrTooBusy = refusal("too many writes are waiting for the log; retry with a delay")
 	// ErrDiskFull: free space is below the low-water mark (Config.MinFree).

@@ -361,7 +361,7 @@ func (n *Node) Unfit() error {
 
 // unfit says why this node should not lead, nil if it can.
 func (n *Node) unfit() error {
-	err := errors.Join(n.volume.err(), n.clockErr(), n.past.err())
+	err := errors.Join(n.volume.err(), n.clockErr(), n.past.err(), n.deafErr())
 	if n.cfg.Unfit != nil {
 		err = errors.Join(err, n.cfg.Unfit())
 	}

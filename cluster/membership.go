@@ -77,7 +77,7 @@ func (n *Node) askMember(ctx context.Context, s raft.Server, m *Member) {
 // question asks one node of the group, this one included.
 func (n *Node) question(ctx context.Context, s raft.Server) (Answer, error) {
 	if s.ID == n.server {
-		return n.Answer(n.id.NodeID, n.id.ClusterID)
+		return n.answer(n.id.NodeID, n.id.ClusterID)
 	}
 	if n.cfg.Peers == nil {
 		return Answer{}, errors.New("cluster: no way to ask other nodes is configured")

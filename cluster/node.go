@@ -33,6 +33,7 @@ type Node struct {
 	clocks  *clocks
 	asking  sync.Map // ids of the voters that are being asked for their clock
 	unheard sync.Map // why voters did not answer when they were asked last, by id
+	reach   reach
 	gates   *gates
 	// witnesses are the promises of other nodes that this one remembers; past is what it has found out about its own.
 	witnesses *witnesses
@@ -150,7 +151,7 @@ func (f futureFunc) Error() error { return f() }
 const closeTimeout = 10 * time.Second
 
 // Close stops the node: it takes no more proposals, waits for those under way, gives leadership away if another voter can
-// take it, ends leader work, and closes the log. Everything acknowledged is on the disk already; no snapshot is taken. If
+// take it, ends leader work, and closes the log. Everything acknowledged is on the disk already; no snapshot is taken unless the newest is damaged. If
 // the disk has failed, it returns that failure. Closing again does nothing.
 func (n *Node) Close() error {
 	if n.closed.Swap(true) {
@@ -159,6 +160,11 @@ func (n *Node) Close() error {
 	drained := n.proposals.close()
 	n.HandOver()
 	within(closeTimeout, drained, n.life.dead)
+	if n.snaps.dir != "" && !n.life.stopped() { // the last chance to make the next start possible
+		ctx, cancel := context.WithTimeout(n.alive, closeTimeout)
+		_ = n.mendSnapshot(ctx) // it logs why not
+		cancel()
+	}
 	n.adding.Lock()
 	n.die()
 	n.adding.Unlock()

@@ -41,6 +41,8 @@ func Open(cfg Config) (*Node, error) {
 	n.background(n.watchSilence)
 	n.background(n.upkeep)
 	n.background(n.recall)
+	n.background(n.watchReach)
+	n.background(n.watchSnapshots)
 	c.Logger.Info("cluster: node started", "node", n.id.NodeID, "cluster", n.id.ClusterID, "term", n.raft.CurrentTerm(),
 		"last", n.store.last.Load(), "snapshot", n.fsm.State().Index())
 	return n, nil

@@ -129,6 +129,9 @@ func (n *Node) proposeOnce(ctx context.Context, gate Gate, cmd fsm.Command, fwd 
 	case fwd == nil:
 		return fsm.Result{}, fmt.Errorf("%w (node %s)", ErrNotLeader, id)
 	}
+	if err := n.cutOffErr(); err != nil {
+		return fsm.Result{}, err
+	}
 	limit, cancel, ok := n.under(ctx, id)
 	if !ok {
 		return fsm.Result{}, ErrNoLeader // it changes right now

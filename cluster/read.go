@@ -87,6 +87,13 @@ func (n *Node) lastIndex() (uint64, error) {
 // Answer is this node's answer to another node's read round, for the code that serves Peers.LastIndex on the wire. It refuses (ErrIdentity)
 // a question that is meant for another node or cluster.
 func (n *Node) Answer(nodeID, clusterID string) (Answer, error) {
+	if !n.reach.asked.Load() { // most answers only read the shared word
+		n.reach.asked.Store(true)
+	}
+	return n.answer(nodeID, clusterID)
+}
+
+func (n *Node) answer(nodeID, clusterID string) (Answer, error) {
 	if nodeID != n.id.NodeID || clusterID != n.id.ClusterID {
 		return Answer{}, fmt.Errorf("%w: node %s of cluster %s was asked for", ErrIdentity, nodeID, clusterID)
 	}

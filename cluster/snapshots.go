@@ -16,6 +16,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/trentkms/trent/cluster/notify"
 )
 
 // snapshots guards the snapshot store against going back. The library obeys a late InstallSnapshot of the same term that
@@ -34,6 +36,9 @@ type snapshots struct {
 	// ever completed, so that going back to an older one would forget entries.
 	need   atomic.Uint64
 	failed atomic.Uint64 // snapshots that could not be completed
+	// suspect asks for a check of the newest snapshot; damaged counts the checks that failed.
+	suspect notify.Signal
+	damaged atomic.Uint64
 }
 
 var errOldSnapshot = errors.New("cluster: the snapshot is older than one that this node already has")
@@ -56,7 +61,7 @@ func openSnapshots(dir string, retain int, log hclog.Logger, p *pace) (*snapshot
 	if err != nil {
 		return nil, fmt.Errorf("cluster: open the snapshots: %w", err)
 	}
-	return &snapshots{inner: s, dir: path}, nil
+	return &snapshots{inner: s, dir: path, suspect: notify.NewSignal()}, nil
 }
 
 // expect makes the store refuse, until started is called, snapshots that do not reach the log or its gap, and older ones if a newer
@@ -84,16 +89,7 @@ func (s *snapshots) expect(first, last, gap uint64) error {
 func (s *snapshots) started() { s.first.Store(0); s.need.Store(0) }
 
 // top is the index of the newest snapshot, good or damaged, by the name of its directory.
-func (s *snapshots) top() (top uint64) {
-	entries, _ := os.ReadDir(s.dir) // openSnapshots has read it
-	for _, e := range entries {
-		var term, index, at uint64
-		if n, _ := fmt.Sscanf(e.Name(), "%d-%d-%d", &term, &index, &at); n == 3 && !strings.HasSuffix(e.Name(), ".tmp") {
-			top = max(top, index)
-		}
-	}
-	return top
-}
+func (s *snapshots) top() uint64 { return s.latest().index }
 
 // The library keeps a checksum of a snapshot's state in its meta file, but none of the meta file itself, which says at which entry the
 // state ends. metaSum is the file with it; snapshots that the library's own store wrote have none.
@@ -127,7 +123,11 @@ func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Co
 // List implements raft.SnapshotStore. It leaves out what is damaged as far as that can be seen without reading the states.
 func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	all, err := s.inner.List()
-	return slices.DeleteFunc(all, func(m *raft.SnapshotMeta) bool { return !s.sealed(m.ID) }), err
+	all = slices.DeleteFunc(all, func(m *raft.SnapshotMeta) bool { return !s.sealed(m.ID) })
+	if s.dir != "" && (len(all) == 0 || all[0].Index < s.top()) {
+		s.suspect.Wake()
+	}
+	return all, err
 }
 
 // Open implements raft.SnapshotStore.
@@ -138,6 +138,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	meta, r, err := open(id)
 	if err != nil {
+		s.suspect.Wake()
 		return nil, nil, err
 	}
 	if first := s.first.Load(); first > meta.Index+1 {

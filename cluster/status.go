@@ -23,6 +23,8 @@ type Status struct {
 	// Voter says that the applied configuration gives this node a vote; Voters is how many there are.
 	Voter  bool
 	Voters int
+	// Unreachable is how many of them did not answer when this node asked them last.
+	Unreachable int
 
 	// CommitIndex is what raft knows to be committed, AppliedIndex what the state machine has applied, LastIndex the end
 	// of the log, FirstIndex its start, SnapshotIndex the end of the newest snapshot.
@@ -44,6 +46,8 @@ type Status struct {
 	SlowestWrite, WriteStall    time.Duration
 	// SnapshotsFailed counts snapshots that could not be completed or were refused.
 	SnapshotsFailed uint64
+	// SnapshotsDamaged counts the times that the newest snapshot was found damaged.
+	SnapshotsDamaged uint64
 
 	// RegionTime is region time; ClockOff how far this node's clock is ahead of it, if ClockKnown.
 	RegionTime time.Time
@@ -72,9 +76,9 @@ func (n *Node) Status() Status {
 		Proposals: n.proposals.underWay(),
 		Writes:    n.store.writes.Load(), Entries: n.store.entries.Load(), EntryBytes: n.store.bytes.Load(),
 		SlowestWrite: time.Duration(n.store.slowest.Load()), WriteStall: n.store.stall(),
-		SnapshotsFailed: n.snaps.failed.Load(),
-		RegionTime:      n.Now(),
-		DiskFree:        n.volume.left.Load(), DiskLow: n.volume.low.Load(), Failure: n.life.err(),
+		SnapshotsFailed: n.snaps.failed.Load(), SnapshotsDamaged: n.snaps.damaged.Load(), Unreachable: n.unanswering(),
+		RegionTime: n.Now(),
+		DiskFree:   n.volume.left.Load(), DiskLow: n.volume.low.Load(), Failure: n.life.err(),
 	}
 	st.ClockOff, st.ClockKnown = n.clocks.off(cfg, n.server, stampOf(s))
 	for _, v := range raftVoters(cfg) {
@@ -118,8 +122,8 @@ const (
 	roundsLate = 3
 )
 
-// Healthy is nil if the node can serve: it has completed a read round lately, its disk takes writes, has space, and its
-// clock is right. The error says what is wrong, all of it. A missing leader does not count, so that a load balancer does
+// Healthy is nil if the node can serve: it has completed a read round lately, its disk takes writes, has space, its
+// clock is right, and it reaches the leader that it hears. The error says what is wrong, all of it. A missing leader does not count, so that a load balancer does
 // not drain every survivor at each election.
 func (n *Node) Healthy() error {
 	if err := n.stopErr(); err != nil {
@@ -142,5 +146,5 @@ func (n *Node) Healthy() error {
 	if n.past.lost.Load() != nil {
 		back = n.past.err()
 	}
-	return errors.Join(back, late, slow, n.volume.err(), n.clockErr())
+	return errors.Join(back, late, slow, n.volume.err(), n.clockErr(), n.cutOffErr())
 }
