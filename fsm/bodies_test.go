@@ -41,7 +41,7 @@ func goldenCommands() []Command {
 		&PutServiceKey{AccessKey{"AKIA9", "111122223333", "service/ssm", 3, []byte{0xc9}, true, 1024, 20}},
 		&PutDomainKey{domain},
 		&PutAuditHead{AuditHead{"node-1", 4, 5, []byte{0xf1}, "audit-1", []byte{0xf2}, 1011, true, []byte{0xf3}}},
-		&PutAuthority{Authority{2, []byte{0x11}, 3, []byte{0x12}, 1017}},
+		&PutAuthority{Authority{2, []byte{0x11}, 3, []byte{0x12}, 1017, false}},
 		&PutJoinToken{JoinToken{Digest: digest, CreatedAt: 1018, ExpiresAt: 1019}},
 		&AdmitNode{digest, digest, node},
 		&PutNode{node},
@@ -167,6 +167,8 @@ var unset = map[string]bool{
 	"CreateClusterKey.Key.OnDemandRotations": true,
 	"CreateClusterKey.Key.Materials":         true,
 	"CreateClusterKey.Key.Set":               true,
+
+	"PutAuthority.Authority.ListenersOnly": true, // Reincarnate sets it
 
 	"InitRegion.Region.Restored":    true,
 	"InitRegion.Region.Keys":        true,

@@ -20,7 +20,7 @@ const (
 	KindForgetNode    Kind = 15
 )
 
-// Authority is one version of the certificate authority of the region's nodes. All versions are trusted, the highest
+// Authority is one version of the certificate authority of the region's nodes. Nodes trust all that are not for listeners only; the highest
 // one issues.
 type Authority struct {
 	Version uint32 `cbor:"1,keyasint"`
@@ -29,6 +29,9 @@ type Authority struct {
 	Key     []byte `cbor:"4,keyasint"` // sealed PKCS #8
 	// CreatedAt is when it was made.
 	CreatedAt int64 `cbor:"5,keyasint"`
+	// ListenersOnly marks the authority of an earlier cluster of the region. Clients go on trusting
+	// it, nodes and other regions do not. Only Reincarnate sets it.
+	ListenersOnly bool `cbor:"6,keyasint,omitempty"`
 }
 
 // Node is a node that belongs to the region, or is about to.
@@ -143,12 +146,36 @@ func (v *view) authority() (newest *Authority) {
 	return newest
 }
 
-// Authority returns the certificate authority that issues, nil before the first.
-func (s *State) Authority() *Authority { return s.authority() }
+// Authority is the version of the certificate authority that issues the nodes' certificates, nil if there is none yet.
+func (s *State) Authority() (newest *Authority) {
+	for a := range s.Authorities() {
+		newest = a
+	}
+	return newest
+}
 
-// Authorities yields all versions of the certificate authority, oldest first.
+// Authorities are the versions of the certificate authority that nodes trust, oldest first.
 func (s *State) Authorities() iter.Seq[*Authority] {
-	return from[Authority](&s.view, tableAuthorities, indexID, nil)
+	return func(yield func(*Authority) bool) {
+		for a := range from[Authority](&s.view, tableAuthorities, indexID, nil) {
+			if !a.ListenersOnly && !yield(a) {
+				return
+			}
+		}
+	}
+}
+
+// ListenerAuthority issues the certificates that clients see, nil if there is none yet. It is the
+// nodes' authority, unless the region has kept that of an earlier cluster.
+func (s *State) ListenerAuthority() *Authority { return s.listenerAuthority() }
+
+func (v *view) listenerAuthority() *Authority {
+	for a := range from[Authority](v, tableAuthorities, indexID, nil) {
+		if a.ListenersOnly {
+			return a
+		}
+	}
+	return v.authority()
 }
 
 // Node returns a node of the region, nil if there is none of that id.
@@ -201,7 +228,12 @@ func (n *Node) check() error {
 	)
 }
 
-func (c *PutAuthority) check() error { return c.Authority.check() }
+func (c *PutAuthority) check() error {
+	if c.Authority.ListenersOnly {
+		return errors.New("a new certificate authority for listeners only")
+	}
+	return c.Authority.check()
+}
 
 func (c *PutJoinToken) check() error {
 	j := &c.Token

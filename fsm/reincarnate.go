@@ -19,6 +19,8 @@ type Reincarnation struct {
 	Materials []MaterialRef
 	// Above is the highest index that is known from elsewhere, such as that of the last audit record on the node.
 	Above uint64
+	// NewCA drops the certificate authority that clients trust, too.
+	NewCA bool
 }
 
 // MaterialRef names one material of a key.
@@ -34,8 +36,8 @@ const incarnationBits = 32
 func IncarnationOf(index uint64) uint64 { return index >> incarnationBits }
 
 // Reincarnate makes the state that a new cluster begins with. Keys, identities and all that clients see stay as they are, but
-// for what was deleted since. The nodes of the old cluster are gone, with their join tokens and certificate authorities; domain
-// keys stay wrapped for recovery keys only. Its index is above every index of the old cluster, known or not, since indexes of
+// for what was deleted since. The nodes of the old cluster are gone, with their join tokens, and its certificate authority serves
+// listeners only; domain keys stay wrapped for recovery keys only. Its index is above every index of the old cluster, known or not, since indexes of
 // one incarnation share their upper bits: audit records and versions of rows are never taken for others.
 // It takes the memory of a second state.
 func Reincarnate(s *State, r Reincarnation) (*State, error) {
@@ -59,7 +61,7 @@ func Reincarnate(s *State, r Reincarnation) (*State, error) {
 	// the new incarnation, since another restore of the same state would get the same one.
 	region.Restored, region.Reborn = region.Incarnation()+1, true
 	d.region = &region
-	if err := d.newCluster(old, string(r.Server.ID)); err != nil {
+	if err := d.newCluster(old, string(r.Server.ID), r.NewCA); err != nil {
 		return nil, err
 	}
 	for _, ref := range r.Keys {
@@ -118,7 +120,7 @@ func (d *draft) stage(change func(*tx)) error {
 }
 
 // newCluster removes what belongs to the nodes of the old cluster.
-func (d *draft) newCluster(old raft.Configuration, self string) error {
+func (d *draft) newCluster(old raft.Configuration, self string, newCA bool) error {
 	return d.stage(func(t *tx) {
 		for _, s := range old.Servers {
 			t.bury(string(s.ID), self)
@@ -133,8 +135,15 @@ func (d *draft) newCluster(old raft.Configuration, self string) error {
 		for j := range from[JoinToken](&t.view, tableJoinTokens, indexID, nil) {
 			t.remove(tableJoinTokens, j)
 		}
+		listeners := t.listenerAuthority()
 		for a := range from[Authority](&t.view, tableAuthorities, indexID, nil) {
-			t.remove(tableAuthorities, a)
+			if newCA || a.Version != listeners.Version {
+				t.remove(tableAuthorities, a)
+				continue
+			}
+			kept := *a
+			kept.ListenersOnly = true
+			t.put(tableAuthorities, &kept)
 		}
 		for k := range from[DomainKey](&t.view, tableDomainKeys, indexID, nil) {
 			t.put(tableDomainKeys, t.forRecoveryOnly(k))

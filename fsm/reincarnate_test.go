@@ -60,7 +60,12 @@ func TestReincarnateKeepsTheRest(t *testing.T) {
 			was, is := rowsOf(t, &section, s), rowsOf(t, &section, born)
 			switch section.name {
 			case "region", tableDomainKeys, tableRotations, tableRemovedNodes:
-			case tableNodes, tableJoinTokens, tableAuthorities:
+			case tableAuthorities:
+				if a := s.ListenerAuthority(); born.Authority() != nil || len(is) != min(len(was), 1) ||
+					a != nil && born.ListenerAuthority().Version != a.Version {
+					t.Errorf("region %d: %d of %d authorities are left, want the listeners' alone", i, len(is), len(was))
+				}
+			case tableNodes, tableJoinTokens:
 				if len(is) > 0 {
 					t.Errorf("region %d: %d rows are left of %s", i, len(is), section.name)
 				}

@@ -118,10 +118,12 @@ func (b *Birth) takePlace(staged string) error {
 		return err
 	}
 	certificate := filepath.Join(b.Config.DataDir, certificateFile)
-	if _, err := os.Stat(certificate); err == nil && b.Kept != "" {
-		if err := os.Rename(certificate, filepath.Join(b.Kept, certificateFile)); err != nil {
-			return fmt.Errorf("remove the old cluster's certificate, %s: %w", certificate, err)
-		}
+	aside := certificate + ".replaced" // somebody has moved the old state away
+	if b.Kept != "" {
+		aside = filepath.Join(b.Kept, certificateFile)
+	}
+	if err := os.Rename(certificate, aside); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("remove the old cluster's certificate, %s: %w", certificate, err)
 	}
 	return durable.SyncDir(b.Config.DataDir)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region"
@@ -31,8 +32,11 @@ type QuorumReport struct {
 	DryRun   bool     `json:"dryRun,omitempty"`
 }
 
-// Reissued returns the listeners whose certificates the region's CA issues.
-func Reissued(cfg *config.File) (names []string) {
+// Reissued returns the listeners whose clients have to trust a new CA, in a cluster that begins with a state.
+func Reissued(cfg *config.File, st *fsm.State, newCA bool) (names []string) {
+	if !newCA && st.ListenerAuthority() != nil {
+		return nil
+	}
 	for i := range cfg.Listeners {
 		if cfg.Listeners[i].Issued {
 			names = append(names, cfg.Listeners[i].Name)
@@ -43,7 +47,7 @@ func Reissued(cfg *config.File) (names []string) {
 
 // Quorum begins a new cluster with what this stopped node has, after the loss of quorum.
 // Without yes it refuses, and says what would happen.
-func Quorum(ctx context.Context, cfg *config.File, dryRun, yes bool) (*QuorumReport, error) {
+func Quorum(ctx context.Context, cfg *config.File, dryRun, yes, newCA bool) (*QuorumReport, error) {
 	st, on, err := node.LoadStopped(cfg, dryRun || !yes)
 	if err != nil {
 		return nil, err
@@ -77,12 +81,13 @@ func Quorum(ctx context.Context, cfg *config.File, dryRun, yes bool) (*QuorumRep
 			r.NodeID, r.Term, r.LastIndex, others))
 
 	}
-	b := &node.Birth{Config: cfg, Log: terminal.NewLoggerFrom("warn", cfg.Log), State: st, Event: region.OperatorEvent{Name: "RecoverQuorum", Details: []region.Note{
+	b := &node.Birth{Config: cfg, Log: terminal.NewLoggerFrom("warn", cfg.Log), State: st, Rein: fsm.Reincarnation{NewCA: newCA}, Event: region.OperatorEvent{Name: "RecoverQuorum", Details: []region.Note{
 		{Name: "oldCluster", Value: r.OldCluster}, {Name: "lastIndex", Value: fmt.Sprint(r.LastIndex)}, {Name: "lost", Value: strings.Join(r.Left, ", ")},
+		{Name: "newCA", Value: fmt.Sprint(newCA)},
 	}}}
 	if err := b.Run(ctx); err != nil {
 		return nil, fmt.Errorf("recover: %w (what was there before is untouched)", err)
 	}
-	r.ClusterID, r.Kept, r.Reissued = b.Rein.ClusterID, b.Kept, Reissued(cfg)
+	r.ClusterID, r.Kept, r.Reissued = b.Rein.ClusterID, b.Kept, Reissued(cfg, st, newCA)
 	return r, nil
 }

@@ -41,7 +41,7 @@ type Options struct {
 	RecoveryKeys func() ([]*recovery.Key, error)
 	Confirmation string // of a second operator, as ACCESS-KEY-ID:CODE
 
-	AcceptRevival, AcceptUnusable, Replace, DryRun bool
+	AcceptRevival, AcceptUnusable, Replace, DryRun, NewCA bool
 }
 
 // Report says what a restore undoes and keeps.
@@ -134,6 +134,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 		{Name: "snapshotIndex", Value: fmt.Sprint(report.Snapshot.Index)}, {Name: "snapshotTime", Value: report.Snapshot.RegionTime.Format(time.RFC3339)},
 		{Name: "snapshotDigest", Value: report.Snapshot.Digest}, {Name: "oldCluster", Value: report.Snapshot.ClusterID},
 		{Name: "acceptRevival", Value: fmt.Sprint(r.AcceptRevival)}, {Name: "notRevived", Value: fmt.Sprint(len(report.NotRevived))},
+		{Name: "newCA", Value: fmt.Sprint(r.NewCA)},
 	}}
 	if p := report.Replay; p != nil {
 		ev.Details = append(ev.Details, region.Note{Name: "replayedIndex", Value: fmt.Sprint(p.Index)},
@@ -157,7 +158,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	if err := b.Run(ctx); err != nil {
 		return nil, fmt.Errorf("restore: %w (what was there before is untouched)", err)
 	}
-	report.ClusterID, report.NodeID, report.Kept, report.Reissued = b.Rein.ClusterID, string(b.Rein.Server.ID), b.Kept, Reissued(cfg)
+	report.ClusterID, report.NodeID, report.Kept, report.Reissued = b.Rein.ClusterID, string(b.Rein.Server.ID), b.Kept, Reissued(cfg, from.State, r.NewCA)
 	return report, nil
 }
 
@@ -273,7 +274,7 @@ func (r *Options) judge(ctx context.Context, report *Report, from *continuous.Re
 	for _, m := range t.Materials {
 		report.NotRevived = append(report.NotRevived, fmt.Sprintf("material %x of key %s of account %s", m.ID, m.Key.ID, m.Key.Account))
 	}
-	return &fsm.Reincarnation{Keys: t.Keys, Materials: t.Materials, Above: from.Highest}, nil
+	return &fsm.Reincarnation{Keys: t.Keys, Materials: t.Materials, Above: from.Highest, NewCA: r.NewCA}, nil
 }
 
 // spare takes the named keys and their material off the lists of what stays deleted. It returns their ids, sorted.

@@ -116,7 +116,6 @@ func Init(ctx context.Context, cfg *config.File, recoveryKey []byte, deliver fun
 		return err
 	}
 	ids := n.Cluster().Identity()
-	warnOfOwner(cfg, terminal.NewLogger(cfg.Log))
 	var registered membership.RecoveryKeyInfo
 	if recoveryKey != nil {
 		if registered, err = n.Members().AddRecoveryKey(ctx, recoveryKey); err != nil {

@@ -36,6 +36,5 @@ func Join(ctx context.Context, cfg *config.File, j membership.Joining) error {
 		return err
 	}
 	defer func() { _ = module.Close() }()
-	defer warnOfOwner(cfg, terminal.NewLogger(cfg.Log))
 	return node.JoinWith(ctx, cfg, node.Outside{HSM: module}, j)
 }

@@ -27,7 +27,10 @@ func (m *Members) EnsureAuthority(ctx context.Context) (*fsm.State, error) {
 		return nil, fmt.Errorf("make the certificate authority: %w", err)
 	}
 	defer clear(key)
-	const version = 1
+	version := uint32(1)
+	if kept := st.ListenerAuthority(); kept != nil {
+		version = kept.Version + 1
+	}
 	sealed, err := envelope.SealSecret(ctx, m.service.DomainPRF(d), region.AuthorityBinding(version), key)
 	if err != nil {
 		return nil, fmt.Errorf("seal the key of the certificate authority: %w", err)

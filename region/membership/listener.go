@@ -15,7 +15,7 @@ func (m *Members) ListenerCertificate(ctx context.Context, names []string) (*tls
 	if err != nil {
 		return nil, err
 	}
-	a := st.Authority()
+	a := st.ListenerAuthority()
 	authority, err := m.openAuthority(ctx, st, a)
 	if err != nil {
 		return nil, err
@@ -33,9 +33,9 @@ func (m *Members) ListenerCertificate(ctx context.Context, names []string) (*tls
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, err
 }
 
-// Authorities returns the certificates of the region's authorities, DER, newest last. Clients trust these.
+// Authorities returns the certificates of the region's authorities that clients trust, DER.
 func (m *Members) Authorities() (all [][]byte) {
-	for a := range m.node.State().Authorities() {
+	if a := m.node.State().ListenerAuthority(); a != nil {
 		all = append(all, a.Cert)
 	}
 	return all

@@ -17,6 +17,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/setup"
+	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region/membership"
 )
 
@@ -35,6 +36,7 @@ func joinCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
+			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
 			if ifNew {
 				if exists, err := cluster.HasNode(filepath.Join(cfg.DataDir, "raft")); err != nil || exists {
 					return err

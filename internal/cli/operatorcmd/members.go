@@ -105,7 +105,7 @@ func removeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove NODE", Short: "Remove a node from the region for good", Args: cli.Arguments(cobra.ExactArgs(1)),
 		Long: "Remove a node from the region for good: its id is never used again. This is refused if the remaining nodes would have no\n" +
-			"majority. The node's HSM still holds the region's domain key.",
+			"majority. A node that runs is drained first, for its drain_delay. The node's HSM still holds the region's domain key.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if done.Node, err = memberID(cmd.Context(), &f, args[0]); err != nil {

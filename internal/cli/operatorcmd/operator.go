@@ -45,6 +45,7 @@ func initCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
+			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
 			if err := cli.ProtectProcess(); err != nil {
 				return err
 			}
@@ -110,6 +111,7 @@ func hsmCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
+			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
 			m, err := node.OpenHSM(cfg, false, terminal.NewLoggerFrom("warn", cfg.Log))
 			if err != nil {
 				return err

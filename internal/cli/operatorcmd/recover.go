@@ -15,6 +15,8 @@ import (
 	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/restore"
+	"github.com/trentkms/trent/internal/setup"
+	"github.com/trentkms/trent/internal/terminal"
 )
 
 func recoverCommand() *cobra.Command {
@@ -24,7 +26,7 @@ func recoverCommand() *cobra.Command {
 func recoverQuorumCommand() *cobra.Command {
 	var path string
 	var form cli.Format
-	var dryRun, yes bool
+	var dryRun, yes, newCA bool
 	cmd := &cobra.Command{
 		Use: "quorum", Short: "Begin a new cluster with what this node has, when the majority is lost for good", Args: cli.Arguments(cobra.NoArgs),
 		Long: "Begin a new cluster of the region with what this node has, when the majority of the nodes is lost for good. The server must not\n" +
@@ -37,10 +39,11 @@ func recoverQuorumCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
+			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
 			if err := cli.ProtectProcess(); err != nil {
 				return err
 			}
-			r, err := restore.Quorum(cmd.Context(), cfg, dryRun, yes)
+			r, err := restore.Quorum(cmd.Context(), cfg, dryRun, yes, newCA)
 			if err != nil {
 				return err
 			}
@@ -53,6 +56,7 @@ func recoverQuorumCommand() *cobra.Command {
 	cmd.Flags().StringVar(&path, "config", "", config.Usage)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what this node has and do nothing")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the other nodes never run again")
+	newCAFlag(cmd, &newCA)
 	cli.FormatFlag(cmd, &form)
 	return cmd
 }
@@ -69,10 +73,14 @@ func printQuorum(out io.Writer, r *restore.QuorumReport) error {
 	return errors.Join(err, e)
 }
 
+func newCAFlag(cmd *cobra.Command, on *bool) {
+	cmd.Flags().BoolVar(on, "new-ca", false, "replace the certificate authority that clients trust too, as after a break-in")
+}
+
 // newAuthority says what the certificate authority of a new cluster means for clients.
 func newAuthority(reissued []string) string {
 	if len(reissued) == 0 {
-		return "The region has a new certificate authority. Clients need nothing new: it issues no listener's certificate."
+		return "The nodes have a new certificate authority. Clients need nothing new."
 	}
 	return fmt.Sprintf("The region has a new certificate authority, which issues the certificates of these listeners: %s.\n"+
 		"Clients that trusted the old one need what 'trent operator env' prints once the node runs.", strings.Join(reissued, ", "))

@@ -20,7 +20,7 @@ func TestNewClusterNamesItsAuthority(t *testing.T) {
 		{"from files", []config.Listener{{Name: "api", CertFile: "cert.pem"}}, "Clients need nothing new"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			names := restore.Reissued(&config.File{Listeners: c.listeners})
+			names := restore.Reissued(&config.File{Listeners: c.listeners}, nil, true)
 			var recovered, restored strings.Builder
 			if err := printQuorum(&recovered, &restore.QuorumReport{ClusterID: "new", Reissued: names}); err != nil {
 				t.Fatal(err)
@@ -29,7 +29,7 @@ func TestNewClusterNamesItsAuthority(t *testing.T) {
 				t.Fatal(err)
 			}
 			for command, text := range map[string]string{"recover quorum": recovered.String(), "snapshot restore": restored.String()} {
-				if !strings.Contains(text, "has a new certificate authority") || !strings.Contains(text, c.want) {
+				if !strings.Contains(text, "a new certificate authority") || !strings.Contains(text, c.want) {
 					t.Errorf("%s says\n%s", command, text)
 				}
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/trentkms/trent/hsm/recovery"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/restore"
+	"github.com/trentkms/trent/internal/setup"
 	"github.com/trentkms/trent/internal/terminal"
 )
 
@@ -45,6 +46,7 @@ func snapshotRestoreCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
+			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
 			if err := cli.ProtectProcess(); err != nil {
 				return err
 			}
@@ -78,6 +80,7 @@ func snapshotRestoreCommand() *cobra.Command {
 	flags.StringArrayVar(&r.DeletedKeys, "restore-deleted-key", nil, "id or ARN of a key that returns although it was deleted since; can be given more than once")
 	flags.StringArrayVar(&recoveryFiles, "recovery-key", nil, "recovery key by which the HSM takes the domain key in; can be given more than once")
 	flags.StringArrayVar(&passphrases, "passphrase-file", nil, "file with the recovery key's passphrase, - for standard input; one for all keys, or one for each")
+	newCAFlag(cmd, &r.NewCA)
 	cli.FormatFlag(cmd, &form)
 	return cmd
 }
