@@ -178,10 +178,10 @@ debian: ## install, upgrade and remove the package in a separate Debian system (
 	$(MAKE) package ONLY=linux/amd64/cgo
 	TRENT_PACKAGES=$(CURDIR)/dist $(GO) test -count=1 -timeout 20m -v -run '^TestDebian$$' ./integration/deploy
 
-alerts: ## test the alert rules with promtool, also against the metrics of a simulated region
+alerts: ## test the alert rules with promtool, also against scrapes of real nodes
 	@.ci/tools alerts
 	cd deploy/prometheus && promtool check rules alerts.yml && promtool test rules alerts_test.yml
-	TRENT_PROMTOOL=promtool $(GO) test -count=1 -v -run '^TestAlerts$$' ./integration/simulate
+	TRENT_PROMTOOL=promtool $(GO) test -count=1 -v -run '^TestAlerts' ./integration/simulate ./internal/node
 
 kubernetes: ## run a real Kubernetes API server with the plugin; the first build takes ten minutes
 	@.ci/tools kubernetes

@@ -57,6 +57,7 @@ var order = []struct {
 	{"api/sigv4", nil, "signatures need no state"},
 	{"api/audit", nil, "the audit log must outlive every other part"},
 	{"fsm", nil, "the state machine is deterministic: it knows commands and nothing else"},
+	{"internal/alerttest", nil, "it sees nodes as Prometheus does"},
 	{"internal/fieldtest", nil, "every test may use it, so it knows no package"},
 	{"hsm", nil, "a module knows keys, not their policies"},
 	{"cluster/places", nil, "who gets a place is a rule of its own, for every listener"},

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/trentkms/trent/api/throttle"
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/pipeline"
 )
 
@@ -40,6 +41,9 @@ func NewMetrics() *Metrics {
 		}, []string{"peer", "account"}),
 	}
 }
+
+// ShowAccounts makes the counters that alerts watch appear at 0 for every account of the state.
+func (m *Metrics) ShowAccounts(state func() *fsm.State) { m.requests.State = state }
 
 // Register adds the collectors to a registry.
 func (m *Metrics) Register(r prometheus.Registerer) {

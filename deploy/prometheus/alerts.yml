@@ -25,6 +25,33 @@ groups:
         annotations:
           summary: "The node {{ $labels.instance }} is {{ $value | humanize }} changes behind"
           runbook_url: docs/alerts.md#trentnodelags
+      - alert: TrentVoterUnreachable
+        expr: trent_raft_unreachable_voters > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The node {{ $labels.instance }} cannot reach {{ $value }} of the voters"
+          runbook_url: docs/alerts.md#trentvoterunreachable
+      - alert: TrentRaftSnapshotDamaged
+        expr: increase(trent_raft_snapshots_damaged_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The node {{ $labels.instance }} found its Raft snapshot damaged"
+          runbook_url: docs/alerts.md#trentraftsnapshotdamaged
+      - alert: TrentDataVolumeFull
+        expr: trent_volume_free_bytes{volume="data"} < 512 * 1024 * 1024
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The data volume of {{ $labels.instance }} is nearly full: the node will refuse writes"
+          runbook_url: docs/alerts.md#trentdatavolumefull
+      - alert: TrentInodesLow
+        expr: trent_volume_free_inodes / trent_volume_inodes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.volume }} volume of {{ $labels.instance }} is running out of inodes"
+          runbook_url: docs/alerts.md#trentinodeslow
       - alert: TrentErrors
         expr: sum by (code) (rate(trent_requests_total{code=~"KMSInternalException|InternalFailure|KeyUnavailableException|ServiceUnavailable|DependencyTimeoutException"}[5m])) > 0.1
         for: 5m
@@ -33,7 +60,7 @@ groups:
           summary: "Clients get {{ $labels.code }} errors"
           runbook_url: docs/alerts.md#trenterrors
       - alert: TrentHSMFails
-        expr: sum by (instance, class) (rate(trent_hsm_calls_total{class!~"ok|input"}[5m])) > 0.1
+        expr: sum by (instance, class) (rate(trent_hsm_calls_total{class!~"ok|invalid_input"}[5m])) > 0.1
         for: 3m
         labels: {severity: critical}
         annotations:
@@ -105,7 +132,12 @@ groups:
           summary: "Imported material of key {{ $labels.key_id }} in account {{ $labels.account }} expires in {{ $value | humanizeDuration }}"
           runbook_url: docs/alerts.md#trentmaterialexpires
       - alert: TrentKeyPendingDeletionUsed
-        expr: sum by (account) (increase(trent_kms_pending_deletion_uses_total[1h])) > 0
+        # A series that is new has no increase: its first value counts.
+        expr: >-
+          sum by (account) (
+            (trent_kms_pending_deletion_uses_total unless last_over_time(trent_kms_pending_deletion_uses_total[1d] offset 1h))
+            or increase(trent_kms_pending_deletion_uses_total[1h])
+          ) > 0
         labels: {severity: critical}
         annotations:
           summary: "Somebody in account {{ $labels.account }} needs a key that is about to be deleted"
@@ -198,13 +230,23 @@ groups:
           summary: "The proxy of {{ $labels.custom_key_store_id }} takes {{ $value | humanizeDuration }} to answer; above 250 ms its keys fail"
           runbook_url: docs/alerts.md#trentxksslow
       - alert: TrentXksRetryableErrors
-        expr: sum by (custom_key_store_id) (increase(trent_kms_xks_proxy_requests_total{error_type="Retryable"}[1m])) > 5
+        expr: >-
+          sum by (custom_key_store_id) (
+            (trent_kms_xks_proxy_requests_total{error_type="Retryable"}
+              unless last_over_time(trent_kms_xks_proxy_requests_total{error_type="Retryable"}[1d] offset 1m))
+            or increase(trent_kms_xks_proxy_requests_total{error_type="Retryable"}[1m])
+          ) > 5
         labels: {severity: warning}
         annotations:
           summary: "The proxy of {{ $labels.custom_key_store_id }} fails occasionally"
           runbook_url: docs/alerts.md#trentxksretryableerrors
       - alert: TrentXksErrors
-        expr: sum by (custom_key_store_id) (increase(trent_kms_xks_proxy_requests_total{error_type="Non-retryable"}[1m])) > 5
+        expr: >-
+          sum by (custom_key_store_id) (
+            (trent_kms_xks_proxy_requests_total{error_type="Non-retryable"}
+              unless last_over_time(trent_kms_xks_proxy_requests_total{error_type="Non-retryable"}[1d] offset 1m))
+            or increase(trent_kms_xks_proxy_requests_total{error_type="Non-retryable"}[1m])
+          ) > 5
         labels: {severity: critical}
         annotations:
           summary: "The proxy of {{ $labels.custom_key_store_id }} refuses requests"

@@ -15,7 +15,7 @@ tests:
       - {series: 'trent_requests_total{operation="Encrypt",code="OK"}', values: '0+9000x180'}
       - {series: 'trent_requests_total{operation="Encrypt",code="KeyUnavailableException"}', values: '0x20 3x160'}
       - {series: 'trent_hsm_calls_total{instance="n1",method="Encrypt",class="ok"}', values: '0+9000x180'}
-      - {series: 'trent_hsm_calls_total{instance="n1",method="Encrypt",class="input"}', values: '0+900x180'}
+      - {series: 'trent_hsm_calls_total{instance="n1",method="Encrypt",class="invalid_input"}', values: '0+900x180'}
       - {series: 'trent_seal_ok{instance="n1"}', values: '1 0x5 1x180'}
       - {series: 'trent_audit_red{instance="n1"}', values: '0x180'}
       - {series: 'trent_audit_free_bytes{instance="n1"}', values: '90000000000-100000x180'}
@@ -74,6 +74,11 @@ tests:
       - {series: 'trent_hsm_calls_total{instance="n1",method="Encrypt",class="unavailable"}', values: '0+60x120'}
       - {series: 'trent_seal_ok{instance="n1"}', values: '0x120'}
       - {series: 'trent_audit_red{instance="n1"}', values: '1x120'}
+      - {series: 'trent_raft_unreachable_voters{instance="n2"}', values: '1x120'}
+      - {series: 'trent_raft_snapshots_damaged_total{instance="n2"}', values: '0x100 1x20'}
+      - {series: 'trent_volume_free_bytes{instance="n1",volume="data"}', values: '200000000x120'}
+      - {series: 'trent_volume_free_inodes{instance="n1",volume="data"}', values: '900x120'}
+      - {series: 'trent_volume_inodes{instance="n1",volume="data"}', values: '65536x120'}
       - {series: 'trent_audit_free_bytes{instance="n1"}', values: '9000000000-4000000x120'}
       - {series: 'trent_certificate_expiry_timestamp_seconds{instance="n1",listener="api"}', values: '432000x120'}
       - {series: 'trent_snapshot_last_success_timestamp_seconds{instance="n1"}', values: '-200000x120'}
@@ -109,6 +114,10 @@ tests:
           - {labels: '{alertname="TrentNodeDown"}', value: 1}
           - {labels: '{alertname="TrentNoLeader"}', value: 1}
           - {labels: '{alertname="TrentNodeLags"}', value: 1}
+          - {labels: '{alertname="TrentVoterUnreachable"}', value: 1}
+          - {labels: '{alertname="TrentRaftSnapshotDamaged"}', value: 1}
+          - {labels: '{alertname="TrentDataVolumeFull"}', value: 1}
+          - {labels: '{alertname="TrentInodesLow"}', value: 1}
           - {labels: '{alertname="TrentErrors"}', value: 1}
           - {labels: '{alertname="TrentHSMFails"}', value: 1}
           - {labels: '{alertname="TrentSealFails"}', value: 1}

@@ -1,106 +1,72 @@
 package simulate
 
 import (
-	"encoding/json"
-	"fmt"
+	"context"
+	"encoding/base64"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
+	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/hsm/hsmtest"
+	"github.com/trentkms/trent/internal/alerttest"
 )
 
-// envPromtool names the program that evaluates the alert rules. Without it TestAlerts is skipped.
-const envPromtool = "TRENT_PROMTOOL"
-
-// scrapeEvery is how often Prometheus scrapes, in virtual time.
-const scrapeEvery = 15 * time.Second
-
-// scraper collects what Prometheus would have scraped from a region.
-type scraper struct {
-	region  *simRegion
-	names   map[string]bool // of the metrics that the rules use
-	began   time.Time
-	scrapes int
-	series  map[string][]string
-}
-
-// scrape takes the metrics of all machines. Of a machine without a node it records only that it is down.
-func (s *scraper) scrape(t *testing.T) {
-	for i, m := range s.region.machines {
-		instance := fmt.Sprintf(`job="trent",instance="n%d"`, i+1)
-		n := m.up()
-		if n == nil {
-			s.put("up{"+instance+"}", 0)
-			continue
-		}
-		s.put("up{"+instance+"}", 1)
-		families, err := n.Metrics().Gather()
-		if err != nil {
-			t.Errorf("the metrics of %s: %v", m.name, err)
-		}
-		for _, f := range families {
-			if !s.names[f.GetName()] {
-				continue
-			}
-			for _, row := range f.GetMetric() {
-				labels := instance
-				for _, l := range row.GetLabel() {
-					labels += fmt.Sprintf(",%s=%q", l.GetName(), l.GetValue())
-				}
-				v := row.GetGauge().GetValue() + row.GetCounter().GetValue() // it is one of them
-				if strings.HasSuffix(f.GetName(), "_timestamp_seconds") {
-					v -= float64(s.began.Unix()) // promtool's time begins at 0
-				}
-				s.put(f.GetName()+"{"+labels+"}", v)
-			}
+// scrape lets Prometheus scrape all machines while f runs.
+func (w *world) scrape(s *alerttest.Scrapes, f func()) {
+	var targets []alerttest.Target
+	var machines []*machine
+	for _, l := range w.lives {
+		for _, m := range l.region.machines {
+			machines, targets = append(machines, m), append(targets, alerttest.Target{Region: l.region.name, Instance: m.name})
 		}
 	}
-	s.scrapes++
+	ended := make(chan struct{})
+	var scraper sync.WaitGroup
+	scraper.Go(func() {
+		for {
+			for i, m := range machines {
+				targets[i].Metrics = nil
+				if n := m.up(); n != nil {
+					targets[i].Metrics = n.Metrics()
+				}
+			}
+			s.Scrape(w.t, targets...)
+			select {
+			case <-time.After(alerttest.Every):
+			case <-ended:
+				return
+			}
+		}
+	})
+	f()
+	close(ended)
+	scraper.Wait()
 }
 
-func (s *scraper) put(series string, v float64) {
-	s.fill(series)
-	s.series[series] = append(s.series[series], strconv.FormatFloat(v, 'f', -1, 64))
-}
-
-// fill ends a series where its node was away.
-func (s *scraper) fill(series string) {
-	for len(s.series[series]) < s.scrapes {
-		s.series[series] = append(s.series[series], "stale")
-	}
+// inWorld runs f in virtual time, and stops all nodes afterwards.
+func inWorld(t *testing.T, f func(*world)) {
+	dir := t.TempDir()
+	var w *world
+	bubble(t, func() bool { return slices.ContainsFunc(w.lives, func(l *life) bool { return l.region.stuck.Load() }) }, func(t *testing.T) {
+		w = newWorld(t, 1, dir, nil)
+		defer w.end()
+		f(w)
+		for _, a := range w.anomalies {
+			t.Error(a)
+		}
+	})
 }
 
 // TestAlerts puts a region through what it must tolerate: nodes that are killed or cut off for seconds, slow disks, wrong clocks. None of the
 // rules in deploy/prometheus may raise an alert, except those on keys that are about to be deleted and on material that expires: people do both here.
 func TestAlerts(t *testing.T) {
-	promtool := os.Getenv(envPromtool)
-	if promtool == "" {
-		t.Skip("make alerts runs it")
-	}
-	rules, err := filepath.Abs("../../deploy/prometheus/alerts.yml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(rules)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &scraper{names: map[string]bool{}, series: map[string][]string{}}
-	for _, name := range regexp.MustCompile(`\btrent_\w+`).FindAllString(string(text), -1) {
-		s.names[name] = true
-	}
-	delete(s.names, "trent_audit_free_bytes") // others write to this machine's disk too, and virtual time makes hours of their minutes
-
-	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, dir, nil)
+	s := alerttest.New(t)
+	inWorld(t, func(w *world) {
 		w.mild = true
 		l := w.newLife(rand.New(rand.NewPCG(1, 1)), 1, 3, "us-east-1")
 		first := l.region.machines[0]
@@ -108,64 +74,122 @@ func TestAlerts(t *testing.T) {
 		first.cfg.Backup.Interval = time.Hour
 		first.boot()
 		w.settle()
-		s.region, s.began = l.region, time.Now()
-		ended, scraped := make(chan struct{}), make(chan struct{})
-		go func() {
-			defer close(scraped)
-			for every := time.NewTicker(scrapeEvery); ; {
-				select {
-				case <-every.C:
-					s.scrape(t)
-				case <-ended:
-					every.Stop()
+		w.scrape(s, func() {
+			for i := range 10 {
+				w.round(uint64(i), 10*time.Second)
+				time.Sleep(150 * time.Second)
+			}
+		})
+	})
+	s.WantFired(t, "TrentKeyPendingDeletionUsed", "TrentMaterialExpires")
+}
+
+// repeat calls f once a second.
+func repeat(long time.Duration, f func()) {
+	for began := time.Now(); time.Since(began) < long; time.Sleep(time.Second) {
+		f()
+	}
+}
+
+// A single use of a key that is pending deletion fires, whenever it comes. A client's bad input is
+// no fault of the HSM.
+func TestAlertsOfAFreshNode(t *testing.T) {
+	idle, before, after := alerttest.New(t), alerttest.New(t), alerttest.New(t)
+	inWorld(t, func(w *world) {
+		r := rand.New(rand.NewPCG(1, 1))
+		l := w.newLife(r, 1, 1, "us-east-1")
+		m, root := l.region.machines[0], l.region.root
+		for _, k := range l.keys { // whose material may expire
+			call(m.up(), root, "DeleteImportedKeyMaterial", object{"KeyId": k.id})
+		}
+		doomed, rsa := l.createKeyOf(r, kinds[0]), l.createKeyOf(r, kinds[8])
+		call(m.up(), root, "ScheduleKeyDeletion", object{"KeyId": doomed.id})
+		use := func() { call(m.up(), root, "Encrypt", object{"KeyId": doomed.id, "Plaintext": historyText}) }
+		garbage := rsa.kind.request(rsa.id, "Decrypt", "", sealed{blob: base64.StdEncoding.EncodeToString(make([]byte, 256))}, nil)
+		w.scrape(idle, func() { time.Sleep(time.Minute) })
+		w.scrape(after, func() {
+			repeat(5*time.Minute, func() { call(m.up(), root, "Decrypt", garbage) })
+			use()
+			time.Sleep(time.Minute)
+		})
+		w.scrape(before, func() { time.Sleep(time.Minute) })
+	})
+	idle.WantFired(t)
+	// The counter is there at 0, or a use after a restart would look like the one before it.
+	idle.WantRead(t, func(alert string) bool { return alert == "TrentKeyPendingDeletionUsed" })
+	before.WantFired(t, "TrentKeyPendingDeletionUsed")
+	after.WantFired(t, "TrentKeyPendingDeletionUsed")
+}
+
+// Much goes wrong in two regions, from their first scrape on.
+func TestAlertsOfFaults(t *testing.T) {
+	s := alerttest.New(t)
+	inWorld(t, func(w *world) {
+		r := rand.New(rand.NewPCG(1, 1))
+		l, other := w.newLife(r, 1, 3, "us-east-1"), w.newLife(r, 2, 1, "eu-west-2")
+		first, lagging, failing := l.region.machines[0], l.region.machines[1], l.region.machines[2]
+		root := l.region.root
+		failing.stop()
+		failing.cfg.Limits.QuotaProfile = "aws"
+		if err := failing.cfg.Complete(failing.cfg.DataDir); err != nil {
+			t.Error(err)
+		}
+		failing.begin(context.Background())
+		w.federate(l, other)
+		shared := l.createKeyOf(r, kinds[0])
+		for shared.shared == nil {
+			shared = l.createKeyOf(r, kinds[0])
+		}
+		expiring := l.createKeyOf(r, kinds[1])
+		for time.Until(expiring.until.now()) > 10*24*time.Hour {
+			l.bring(r, expiring)
+		}
+		w.scrape(s, func() {
+			w.replicateTo(shared, l, other)
+			call(first.up(), root, "RotateKeyOnDemand", object{"KeyId": shared.id})
+			time.Sleep(time.Minute)
+
+			w.part(false)
+			l.cut(lagging, true, true, false)
+			time.Sleep(5 * time.Second)
+			call(first.up(), root, "RotateKeyOnDemand", object{"KeyId": shared.id})
+			flood(t, first)
+			failing.hsm.Inject(hsmtest.Fault{})
+			time.Sleep(time.Minute)
+			metas, _ := filepath.Glob(filepath.Join(first.cfg.DataDir, "raft", "snapshots", "*", "meta.json"))
+			for _, path := range metas {
+				if err := os.Truncate(path, 10); err != nil {
+					t.Error(err)
+				}
+			}
+			repeat(7*time.Minute, func() { call(failing.up(), root, "Encrypt", object{"KeyId": shared.id, "Plaintext": historyText}) })
+			failing.hsm.Heal()
+
+			if _, err := first.up().Regions().ForgetRegion(context.Background(), other.region.name, false, true); err != nil {
+				t.Errorf("ForgetRegion: %v", err)
+			}
+			time.Sleep(30 * time.Second)
+			failing.kill()
+			time.Sleep(3 * time.Minute)
+		})
+	})
+	s.WantFired(t, "TrentNodeDown", "TrentNoLeader", "TrentNodeLags", "TrentErrors", "TrentHSMFails", "TrentVoterUnreachable",
+		"TrentRaftSnapshotDamaged", "TrentMaterialExpires", "TrentRegionUnreachable", "TrentRegionBehind", "TrentChangesUntaken")
+	s.WantRead(t, func(alert string) bool { return !alerttest.NeedsMachine(alert) })
+}
+
+// flood writes more entries than a log keeps behind a snapshot.
+func flood(t *testing.T, m *machine) {
+	var writers sync.WaitGroup
+	for range 104 {
+		writers.Go(func() {
+			for range 100 {
+				if _, err := m.up().Cluster().Propose(context.Background(), fsm.Command{Attempt: 1, Body: &fsm.TermStart{Node: "filler"}}); err != nil {
+					t.Errorf("Propose: %v", err)
 					return
 				}
 			}
-		}()
-		for i := range 10 {
-			w.round(uint64(i), 10*time.Second)
-			time.Sleep(150 * time.Second)
-		}
-		close(ended)
-		<-scraped
-		for _, a := range w.anomalies {
-			t.Error(a)
-		}
-		w.end()
-	})
-
-	type sample struct {
-		Value  float64 `json:"value"`
-		Labels string  `json:"labels,omitempty"`
+		})
 	}
-	type expectation struct {
-		Expr    string   `json:"expr"`
-		Time    string   `json:"eval_time"`
-		Samples []sample `json:"exp_samples"`
-	}
-	over := fmt.Sprintf("%ds", s.scrapes*int(scrapeEvery/time.Second))
-	fired := `group by (alertname) (max_over_time(ALERTS{alertstate="firing",alertname%s"TrentKeyPendingDeletionUsed|TrentMaterialExpires"}[` + over + `]))`
-	var input []map[string]string
-	for series := range s.series {
-		s.fill(series)
-		input = append(input, map[string]string{"series": series, "values": strings.Join(s.series[series], " ")})
-	}
-	slices.SortFunc(input, func(a, b map[string]string) int { return strings.Compare(a["series"], b["series"]) })
-	test, err := json.Marshal(map[string]any{"rule_files": []string{rules}, "evaluation_interval": "1m", "tests": []any{map[string]any{
-		"interval": scrapeEvery.String(), "input_series": input, "promql_expr_test": []expectation{
-			{fmt.Sprintf(fired, "!~"), over, nil},
-			{fmt.Sprintf(fired, "=~"), over, []sample{{1, `{alertname="TrentKeyPendingDeletionUsed"}`}, {1, `{alertname="TrentMaterialExpires"}`}}},
-		},
-	}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(dir, "alerts_test.yml")
-	if err := os.WriteFile(file, test, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command(promtool, "test", "rules", file).CombinedOutput(); err != nil {
-		t.Errorf("over %d series in %s: %v\n%s", len(input), over, err, out)
-	}
-	t.Logf("%d series, %d scrapes, %s of virtual time", len(input), s.scrapes, over)
+	writers.Wait()
 }

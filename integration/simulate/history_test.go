@@ -1,16 +1,13 @@
 package simulate
 
 import (
-	"context"
 	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region/membership"
 )
@@ -260,19 +257,7 @@ func TestVeteranAnswersLikeANoviceAfterASnapshot(t *testing.T) {
 		for _, s := range historySteps {
 			s.do(h)
 		}
-		var writers sync.WaitGroup
-		for range 104 { // more entries than a log keeps behind a snapshot
-			writers.Go(func() {
-				for range 100 {
-					_, err := h.desk.up().Cluster().Propose(context.Background(), fsm.Command{Attempt: 1, Body: &fsm.TermStart{Node: "filler"}})
-					if err != nil {
-						h.t.Errorf("Propose: %v", err)
-						return
-					}
-				}
-			})
-		}
-		writers.Wait()
+		flood(h.t, h.desk)
 		last := h.desk.up().Cluster().State().Index()
 		for _, m := range []*machine{h.desk, h.novice} {
 			testutil.Must(m.up().Cluster().Snapshot(h.t.Context()))(h.t)

@@ -42,9 +42,6 @@ func (n *Node) LookAhead(ctx context.Context, c config.Events, nodes *operator.A
 	return n.noticeSender(&eventSender{cfg: c, log: n.log}).look(ctx, n.cluster.State(), nodes, now.UnixMilli())
 }
 
-// OpsHandler serves health and metrics.
-func (n *Node) OpsHandler() http.Handler { return n.opsHandler() }
-
 // Drain makes the node say that it is stopping, or that it no longer is.
 func (n *Node) Drain(on bool) { n.draining.Store(on) }
 

@@ -34,7 +34,7 @@ func (n *Node) checks(ctx context.Context) []check {
 	defer cancel()
 	return []check{
 		{"membership", n.membership(), false}, {"read round", n.cluster.Healthy(), false}, {"hsm", n.hsm.health(ctx), false},
-		{"audit", n.auditTrouble(), !n.audit.Status().Refusing},
+		{"audit", n.auditTrouble(), !n.audit.Status().Refusing}, {"inodes", n.volumes.err(), true},
 	}
 }
 
@@ -47,7 +47,7 @@ func (n *Node) auditTrouble() error {
 }
 
 // unfit returns why another node would be a better leader, nil if there is no reason.
-func (n *Node) unfit() error { return errors.Join(n.hsm.err(), n.auditTrouble()) }
+func (n *Node) unfit() error { return errors.Join(n.hsm.err(), n.auditTrouble(), n.volumes.err()) }
 
 // others caches for a moment whether another node is fitter than this one, because anybody can ask for a node's health.
 type others struct {
@@ -69,8 +69,8 @@ func (o *others) fitterThan(n *Node) bool {
 	return o.fitter
 }
 
-// opsHandler serves health and metrics.
-func (n *Node) opsHandler() http.Handler {
+// OpsHandler serves health and metrics.
+func (n *Node) OpsHandler() http.Handler {
 	r := mux.NewRouter()
 	n.routeOps(r)
 	return r
@@ -107,9 +107,11 @@ func (n *Node) readyz(w http.ResponseWriter, r *http.Request) {
 	status := http.StatusServiceUnavailable
 	if n.draining.Load() {
 		reasons = append(reasons, "stopping: the node was told to end")
-		if r.URL.Query().Get("draining") == "404" {
-			status = http.StatusNotFound
-		}
+	} else if n.leaving.Load() > 0 {
+		reasons = append(reasons, "leaving: the node is about to be removed")
+	}
+	if len(reasons) > 0 && r.URL.Query().Get("draining") == "404" {
+		status = http.StatusNotFound
 	}
 	if err := n.starting.Load(); err != nil {
 		reasons, status = append(reasons, "starting: "+(*err).Error()), http.StatusServiceUnavailable

@@ -153,6 +153,7 @@ func (l *Listener) shutdown(ctx context.Context) error { return l.server.Shutdow
 
 // Run serves the node until the context ends or the node fails, then drains.
 func (n *Node) Run(ctx context.Context, listeners ...*Listener) error {
+	n.listeners.Store(&listeners)
 	ended := make(chan error, len(listeners))
 	for _, l := range listeners {
 		l.start()

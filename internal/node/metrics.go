@@ -61,7 +61,7 @@ func registerNodeMetrics(n *Node) {
 		gauge("trent_snapshot_last_success_timestamp_seconds", "When the last good snapshot that this node saved by itself, and that its command took, was taken, in seconds since 1970; 0 if there is none.",
 			func() float64 { return float64(n.saved.Load()) })
 	}
-	n.metrics.MustRegister(&n.certificates, reachedHSMs{n}, riskCollector{n})
+	n.metrics.MustRegister(&n.certificates, reachedHSMs{n}, n.volumes, riskCollector{n})
 	n.metrics.MustRegister(storageCollector{n.cluster.State})
 	n.metrics.MustRegister(newExpiryCollector(n.cfg.Region, n.cluster.State, n.service.Now))
 	n.metrics.MustRegister(&raftCollector{status: n.cluster.Status, metrics: raftMetrics()})
@@ -88,6 +88,8 @@ func raftMetrics() []raftMetric {
 		metric(gauge, "snapshot_index", "Index at which the newest snapshot ends.", func(s *cluster.Status) float64 { return float64(s.SnapshotIndex) }),
 		metric(gauge, "term", "Current Raft term.", func(s *cluster.Status) float64 { return float64(s.Term) }),
 		metric(gauge, "is_leader", "1 if this node leads its region.", func(s *cluster.Status) float64 { return bit(s.Leading) }),
+		metric(gauge, "unreachable_voters", "Voters that did not answer when this node asked them last.", func(s *cluster.Status) float64 { return float64(s.Unreachable) }),
+		metric(counter, "snapshots_damaged_total", "Times that the newest Raft snapshot was found damaged.", func(s *cluster.Status) float64 { return float64(s.SnapshotsDamaged) }),
 		metric(gauge, "log_size_bytes", "Size of the log's file.", func(s *cluster.Status) float64 { return float64(s.LogBytes) }),
 		metric(counter, "log_writes_total", "Writes of the log; each is synced twice.", func(s *cluster.Status) float64 { return float64(s.Writes) }),
 		metric(counter, "log_entries_total", "Entries written to the log.", func(s *cluster.Status) float64 { return float64(s.Entries) }),

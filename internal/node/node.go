@@ -82,6 +82,11 @@ type Node struct {
 	starting atomic.Pointer[error]
 	// draining is set when the node is about to close and still serves.
 	draining atomic.Bool
+	// leaving counts the removals of this node that wait for its clients to go elsewhere.
+	leaving atomic.Int32
+	// listeners are those that Run serves.
+	listeners atomic.Pointer[[]*Listener]
+	volumes   *volumes
 	// serving ends when the listeners begin to shut down: streams that have no end by themselves end then.
 	serving    context.Context
 	endStreams context.CancelFunc
@@ -111,6 +116,7 @@ func OpenWith(cfg *config.File, log *slog.Logger, bootstrap bool, outside Outsid
 func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, outside Outside) (_ *Node, err error) {
 	paceCollector()
 	n := &Node{cfg: cfg, log: log, outside: outside, metrics: newRegistry(), started: time.Now(), opened: make(chan struct{}), dismissed: make(chan struct{}), failed: make(chan error, 1)}
+	n.volumes = newVolumes(cfg)
 	n.displacements = displacedMetric(n.metrics)
 	n.limits = newLimits(cfg, n.metrics)
 	n.life, n.end = context.WithCancel(context.Background())
@@ -205,11 +211,13 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	n.serveAudit()
 	n.serveFacts()
 	n.serveRisks()
+	n.members.ServeAtNode(membership.MethodDrain, n.drainForRemoval)
 	n.servePort()
 	if err := n.openRegions(); err != nil {
 		return nil, err
 	}
 	m := api.NewMetrics()
+	m.ShowAccounts(n.cluster.State)
 	m.Register(n.metrics)
 	registerNodeMetrics(n)
 	n.server = api.NewServer(api.Config{
@@ -350,6 +358,7 @@ func (n *Node) Work() {
 		go n.hsm.run(n.life)
 		go n.followRisks(n.life)
 	}
+	go n.volumes.watch(n.life, n.log)
 	go n.certificates.follow(n.life, n.log)
 	n.mark()
 	n.watchSeal()

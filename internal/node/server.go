@@ -56,7 +56,7 @@ func (n *Node) openThose(all []*Listener, ops bool) (err error) {
 // OpenListener opens one listener with what it serves.
 func (n *Node) OpenListener(l *config.Listener) (*Listener, error) {
 	if l.Serves == config.ServesOps {
-		return n.OpenAddress(*l, n.opsHandler())
+		return n.OpenAddress(*l, n.OpsHandler())
 	}
 	if l.Serves == config.ServesXKS {
 		return n.OpenAddress(*l, n.inject.Handler(n.parting(n.proxy)))

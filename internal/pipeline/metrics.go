@@ -6,11 +6,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/region/fault"
 )
 
 // Metrics count the requests of a pipeline.
 type Metrics struct {
+	// State has the accounts whose counters are shown before they rise; it may be nil.
+	State func() *fsm.State
+
 	requests *prometheus.CounterVec
 	latency  *prometheus.HistogramVec
 	crowded  *prometheus.CounterVec // refused since their account had no slot
@@ -51,7 +55,23 @@ func NewMetrics(operations ...string) *Metrics {
 
 // Register adds the collectors to a registry.
 func (m *Metrics) Register(r prometheus.Registerer) {
-	r.MustRegister(m.requests, m.latency, m.crowded, m.doomed, m.heaviest.steps, m.heaviest.bytes)
+	r.MustRegister(m.requests, m.latency, m.crowded, fromZero{m.doomed, m}, m.heaviest.steps, m.heaviest.bytes)
+}
+
+// fromZero is a counter by account. Prometheus sees no increase in a series that begins at 1.
+type fromZero struct {
+	*prometheus.CounterVec
+	of *Metrics
+}
+
+// Collect implements prometheus.Collector.
+func (c fromZero) Collect(to chan<- prometheus.Metric) {
+	if c.of.State != nil {
+		for a := range c.of.State().Accounts("") {
+			c.WithLabelValues(a.ID)
+		}
+	}
+	c.CounterVec.Collect(to)
 }
 
 // served counts a request whose response has size bytes.

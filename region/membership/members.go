@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"crypto"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -109,10 +110,31 @@ func (m *Members) members(ctx context.Context) ([]MemberInfo, error) {
 	return all, nil
 }
 
-// Remove takes a node out of the region for good. If it is the leader, it gives leadership away first. Since the node's HSM
-// still holds the domain key, the caller should see to a rotation of it.
+// Remove takes a node out of the region for good. A node that runs is drained first, and a leader gives leadership away. Since the
+// node's HSM still holds the domain key, the caller should see to a rotation of it.
 func (m *Members) Remove(ctx context.Context, id string) error {
+	if m.MayRemove(ctx, id) == nil { // otherwise the removal says why not
+		m.drain(ctx, id)
+	}
 	return m.atLeader(ctx, methodRemove, id, nil)
+}
+
+// MethodDrain tells a node that it is about to be removed. It answers at once, with the time that
+// its clients need to go elsewhere: a time.Duration in JSON.
+const MethodDrain = "drain"
+
+// drain waits until a node's clients have left it. A node that is down or too old is not waited for.
+func (m *Members) drain(ctx context.Context, id string) {
+	limit, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	var wait time.Duration
+	if answer, err := m.AskNode(limit, id, MethodDrain, []byte("{}")); err != nil || json.Unmarshal(answer, &wait) != nil {
+		return
+	}
+	select {
+	case <-time.After(wait):
+	case <-ctx.Done():
+	}
 }
 
 // MayRemove reports whether Remove would be refused now, and changes nothing.

@@ -88,6 +88,7 @@ func changeSeal(cmd *cobra.Command, f *admin.Flags, oldPIN, oldConfig string) (*
 	if err := cli.ProtectProcess(); err != nil {
 		return nil, err
 	}
+	defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
 	return setup.ChangeSeal(cmd.Context(), cfg, old)
 }
 
@@ -114,6 +115,7 @@ func sealRecoverCommand() *cobra.Command {
 			if key == nil {
 				return exit.Usage(errors.New("give the recovery key with --recovery-key"))
 			}
+			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
 			kept, err := setup.RecoverSeal(cmd.Context(), cfg, key)
 			if err != nil {
 				return err
