@@ -176,7 +176,9 @@ func (l *lab) replay(until time.Time) (*continuous.Replayed, error) {
 		l.Fatal(err)
 	}
 	st := testutil.Must(fsm.ReadSnapshot(&b))(l)
-	return continuous.Replay(l.Context(), l.target, region.BackupHeader(st), st, until,
+	h := region.BackupHeader(st)
+	h.CreatedAt = st.Now()
+	return continuous.Replay(l.Context(), l.target, h, st, until,
 		func(_ *backup.DomainKey, f *backup.File) ([]byte, error) { return fileKey(f.SealedKey()) })
 }
 
@@ -458,6 +460,33 @@ func TestHistoriesMustAgree(t *testing.T) {
 			l.ok(errors.Join(os.Remove(first), os.WriteFile(first, kept, 0o600)))
 			_ = l.refuses("does not follow from", first)
 		})
+	})
+}
+
+// A target keeps the segments of earlier clusters. A rehearsal that ships there must not pass for the region.
+func TestOtherClustersOfTheRegion(t *testing.T) {
+	run(t, func(l *lab) {
+		a := l.add("a")
+		old := l.base
+		l.change(2, settle)
+		next := fsm.Reincarnation{ClusterID: "next", Server: raft.Server{ID: "n"}}
+		l.base = testutil.Must(fsm.Reincarnate(a.machine.State(), next))(l)
+		if got := testutil.Must(l.replay(time.Time{}))(l); got.Segments != 0 || !strings.Contains(fmt.Sprint(got.Notes), "earlier cluster") {
+			l.Errorf("Replay reads %d segments and notes %q, want the earlier cluster named only", got.Segments, got.Notes)
+		}
+		l.change(1, 5*time.Minute)
+		_ = l.refuses("still served after cluster next")
+
+		var state bytes.Buffer
+		l.ok(errors.Join(fsm.WriteSnapshot(&state, l.base), a.machine.Restore(io.NopCloser(&state))))
+		time.Sleep(settle)
+		a.shipSnapshot()
+		l.change(1, settle)
+		l.base = old
+		_ = l.refuses("the region went on as cluster next")
+		if got := testutil.Must(l.replay(time.Now()))(l); got.Highest != a.machine.State().Index() {
+			l.Errorf("Replay(until) knows of index %d, want the later cluster's %d", got.Highest, a.machine.State().Index())
+		}
 	})
 }
 

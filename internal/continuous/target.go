@@ -82,6 +82,8 @@ func (r *replay) list(dir string, snapshot *backup.Header) (all []found, err err
 		return nil, err
 	}
 	others := map[string]string{} // notes by cluster
+	// The snapshot's cluster existed at began. An earlier one still served at outlived, as that file shows.
+	began, outlived, outlivedIn := snapshot.CreatedAt, int64(0), ""
 	for _, path := range paths {
 		h, err := readHeader(path, true)
 		if named, ok := lastIndexOf(path); err != nil && ok && named < snapshot.Index {
@@ -99,18 +101,26 @@ func (r *replay) list(dir string, snapshot *backup.Header) (all []found, err err
 			return nil, segmentError(path, fmt.Errorf("it is foreign: of cluster %s of region %s, and the snapshot of cluster %s of %s",
 				h.ClusterID, h.Region, snapshot.ClusterID, snapshot.Region))
 		case h.ClusterID == snapshot.ClusterID:
+			began = min(began, h.CreatedAt)
 			if h.Index >= snapshot.Index {
 				all = append(all, found{path, h})
 			}
 		case incarnation < 0:
+			if h.Segment.Covers > outlived {
+				outlived, outlivedIn = h.Segment.Covers, path
+			}
 			others[h.ClusterID] = fmt.Sprintf("the segments of the earlier cluster %s, such as %s, are not needed", h.ClusterID, path)
 		case r.until.IsZero():
 			return nil, fmt.Errorf("segment %s is foreign: the region went on as cluster %s after this snapshot. "+
-				"Restore a snapshot of that cluster, or give --until", path, h.ClusterID)
+				"Restore a snapshot of that cluster, or give --until. If it was a rehearsal, move its files out of the directory", path, h.ClusterID)
 		default:
 			others[h.ClusterID] = fmt.Sprintf("the segments of the later cluster %s, such as %s, were not read", h.ClusterID, path)
 		}
 		r.Highest = max(r.Highest, h.Index)
+	}
+	if outlived > began+time.Minute.Milliseconds() { // clocks differ
+		return nil, fmt.Errorf("segment %s is foreign: its cluster still served after cluster %s, the snapshot's, had begun. "+
+			"One of the two may be a rehearsal: move its snapshots and segments out of the directory", outlivedIn, snapshot.ClusterID)
 	}
 	r.Notes = append(r.Notes, slices.Sorted(maps.Values(others))...)
 	slices.SortStableFunc(all, func(a, b found) int {
