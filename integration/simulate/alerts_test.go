@@ -174,7 +174,8 @@ func TestAlertsOfFaults(t *testing.T) {
 		})
 	})
 	s.WantFired(t, "TrentNodeDown", "TrentNoLeader", "TrentNodeLags", "TrentErrors", "TrentHSMFails", "TrentVoterUnreachable",
-		"TrentRaftSnapshotDamaged", "TrentMaterialExpires", "TrentRegionUnreachable", "TrentRegionBehind", "TrentChangesUntaken")
+		"TrentRaftSnapshotDamaged", "TrentMaterialExpires", "TrentRegionUnreachable", "TrentRegionBehind", "TrentChangesUntaken",
+		"TrentBackupSilent")
 	s.WantRead(t, func(alert string) bool { return !alerttest.NeedsMachine(alert) })
 }
 
