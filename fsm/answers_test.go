@@ -183,6 +183,10 @@ func suggestionsOf(s *State) *suggestions {
 			if k.Set != nil && k.Set.Said != nil {
 				suggest(a, k.Set.Said)
 			}
+			one(s.Secrets(KeyRef{k.Account, k.ID}, 0), func(secret *Secret) {
+				suggest(a, secret)
+				a.name(secret.ID, strings.Join(secret.Names[:min(1, len(secret.Names))], ""))
+			})
 			one(s.GrantsOf(KeyRef{k.Account, k.ID}, 0), func(g *Grant) {
 				suggest(a, g)
 				a.name(g.ID, g.Grantee.ARN, g.Grantee.UniqueID)

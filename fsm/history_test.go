@@ -152,6 +152,9 @@ func write(name string, labs []*lab) error {
 	return errors.Join(err, z.Close(), file.Close())
 }
 
+// reworded are details of refusals whose words have changed. Details are for people, and in no state.
+var reworded = strings.NewReplacer("empty its data directory and join", "move its data directory aside, keep it, and join")
+
 // TestHistories: what every entry of an old log gave, it gives today.
 func TestHistories(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("testdata", "histories", "*.json.gz"))
@@ -170,7 +173,7 @@ func TestHistories(t *testing.T) {
 			}
 			i := 0
 			relive(log, func(now episode) bool {
-				if now.Gave != was[i].Gave {
+				if now.Gave != reworded.Replace(was[i].Gave) {
 					c, _ := Decode(now.Data)
 					t.Errorf("%s: entry %d, %T, gives\n%s\nand gave\n%s", file, now.Index, c.Body, now.Gave, was[i].Gave)
 				} else if slices.ContainsFunc(was[i].Told, func(event string) bool { return !slices.Contains(now.Told, event) }) {

@@ -103,6 +103,12 @@ func TestSecrets(t *testing.T) {
 	unique.UniqueNames = true
 	l.refused(putSecrets(unique), now0, Stale, "the name of the secret is taken")
 
+	grant := largeGrant(account1, 1).Grant
+	grant.Operations, grant.Constraint = GrantOpNamed("secrets:GetSecretValue"), nil
+	if body := NewGrant(grant); Level(body.Kind()) != LevelSecrets || l.ok(body).Objects[0] != grant.ID {
+		t.Errorf("a grant on secrets is made by %v, want a command of level %d", body.Kind(), LevelSecrets)
+	}
+
 	a := l.state().Secret(ring, "a")
 	l.ok(putSecrets(nextVersions(a, 1)))
 	l.refused(putSecrets(nextVersions(a, 1)), now0, Stale, "the secret has changed")
@@ -217,6 +223,10 @@ func TestSecretsByChance(t *testing.T) {
 		}
 	}
 	checkInvariants(t, restoredLab(t, l.state()).state())
+	again := newLab(t)
+	if again.fsm.ApplyBatch(l.log); Hash(again.state()) != Hash(l.state()) {
+		t.Error("the log gives another state when it is applied as one batch")
+	}
 }
 
 // BenchmarkSecretsNamed shows that finding a name hardly depends on the number of secrets.

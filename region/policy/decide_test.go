@@ -237,7 +237,7 @@ func TestCrossAccount(t *testing.T) {
 	scene{rule: "own key", caller: &local, key: toAccountK, identity: allowAll, want: Allowed, by: IdentityBasedPolicy}.run(t)
 
 	for _, row := range permissions {
-		if row.Resource != ResourceKey || !row.KeyPolicy {
+		if row.Resource != ResourceKey || !row.KeyPolicy || OnSecrets(row.Action) {
 			continue
 		}
 		req := onKey(carol, row.Action).keyPolicy(keyPolicyOf(t, toAccountX)).identity(identityOf(t, allowAll))
@@ -252,6 +252,28 @@ func TestCrossAccount(t *testing.T) {
 	wantOutcome(t, noOwner, ImplicitDeny)
 }
 
+// TestSecretsMustBeNamed: only a key policy that names an action on secrets allows it, and any denies it.
+func TestSecretsMustBeNamed(t *testing.T) {
+	about := func(effect, action string) string {
+		return `{"Effect": "` + effect + `", "Principal": {"AWS": "` + accountK + `"}, ` + action + `, "Resource": "*"}`
+	}
+	named := about("Allow", `"Action": "secrets:*"`)
+	for statements, want := range map[string]Outcome{
+		named: Allowed,
+		about("Allow", `"Action": ["*", "SECRETS:get*"]`):         Allowed,
+		about("Allow", `"Action": ["*", "secrets:ListSecrets"]`):  ImplicitDeny,
+		about("Allow", `"Action": ["*:*", "kms:*"]`):              ImplicitDeny,
+		about("Allow", `"NotAction": "secrets:ListSecrets"`):      ImplicitDeny,
+		named + "," + about("Deny", `"Action": "*"`):              ExplicitDeny,
+		named + "," + about("Deny", `"NotAction": "kms:Decrypt"`): ExplicitDeny,
+	} {
+		req := onKey(user(accountK, "alice"), "secrets:GetSecretValue").keyPolicy(keyPolicyOf(t, statements))
+		if d := decide(t, req.identity(identityOf(t, `{"Effect": "Allow", "Action": "*", "Resource": "*"}`))); d.Outcome != want {
+			t.Errorf("Decide under %s = %v, want %v", statements, d.Outcome, want)
+		}
+	}
+}
+
 // TestEveryPermission: an identity policy that names a permission gives it, and no other one. A grant gives what grants can give.
 func TestEveryPermission(t *testing.T) {
 	alice := user(accountK, "alice")
@@ -262,7 +284,7 @@ func TestEveryPermission(t *testing.T) {
 			req.Resource.Account = ""
 		}
 		other := permissions[(i+2)%len(permissions)].Action // the next one can have the same name
-		for action, want := range map[string]bool{row.Action: row.Resource != ResourceKey || row.KeyPolicy, other: false} {
+		for action, want := range map[string]bool{row.Action: (row.Resource != ResourceKey || row.KeyPolicy) && !OnSecrets(row.Action), other: false} {
 			req.identity(identityOf(t, `{"Effect": "Allow", "Action": "`+action+`", "Resource": "*"}`))
 			if d := decide(t, req); d.Allowed() != want {
 				t.Errorf("%s by a policy for %s: %v", row.Action, action, d.Outcome)
