@@ -78,6 +78,8 @@ type Config struct {
 	Hold     func() uint64
 	// Compress replaces closed segments by compressed ones, with .gz after their name.
 	Compress bool
+	// Zstd does so with Zstandard and .zst instead, whatever Compress says. Segments that are compressed already stay as they are.
+	Zstd bool
 
 	// Signer signs heads; nil leaves them unsigned, which Verify reports.
 	Signer Signer

@@ -26,8 +26,8 @@
 //
 // A closed segment gets an index, the same name with .index, by which [Search] and [Uses] read only what they need. It is
 // made from the segment in the background, made again when it is missing or damaged, and never the truth. With
-// Config.Compress the segment is replaced by a gzip file, .gz after its name, which every function here reads like the
-// plain one. Config.KeepFor and KeepSize remove old segments; a record in the log says which ([EventRemoveSegments]).
+// Config.Compress the segment is replaced by a gzip file, .gz after its name, and with Config.Zstd by a .zst file. Every
+// function here reads those like the plain one. Config.KeepFor and KeepSize remove old segments; a record in the log says which ([EventRemoveSegments]).
 //
 // # Lines and the hash chain
 //

@@ -117,11 +117,11 @@ func TestMalformedIndexes(t *testing.T) {
 		b := binary.BigEndian.AppendUint32([]byte(indexMagic), uint32(len(head)))
 		return indexFrom(t, dir, slices.Concat(binary.BigEndian.AppendUint32(b, crc32.Checksum(head, castagnoli)), head, []byte(rest)))
 	}
-	for _, bucket := range []string{"abc", "abcd", "abcd\x01", "\x01a"} {
+	for _, bucket := range []string{"abc", "abcde", "abcd\x01", "\x01a"} {
 		table := buckets{list: [][]byte{[]byte(bucket)}}
 		// The head of a large segment is longer than the first reading.
-		head := table.head(table.head(append(binary.AppendUvarint([]byte{1}, 9001), make([]byte, 9000)...)))
-		x, err := open(head, bucket+bucket)
+		head := table.head(table.head(table.head(append(binary.AppendUvarint([]byte{1}, 9001), make([]byte, 9000)...))))
+		x, err := open(head, bucket+bucket+bucket)
 		ends(t, "a long head", err, nil)
 		_, err = x.blocksOf(term{})
 		ends(t, "terms", err, errBadIndex)
@@ -140,17 +140,17 @@ func TestMalformedIndexes(t *testing.T) {
 		b.begin(size)
 		equal(t, "buckets", len(b.list), want)
 	}
-	// Fingerprints stand in files that earlier releases wrote.
-	equal(t, "fingerprint", term{termEventName, "Decrypt"}.hash(), 0x422f644)
+	// Fingerprints stand in files: to change them, change indexMagic.
+	equal(t, "fingerprint", term{termEventName, "Decrypt"}.hash(), 0xbc890d87)
 }
 
 func TestLongWorkPausesAndCanBeEnded(t *testing.T) {
 	text, pauses := strings.NewReader(strings.Repeat(strings.Repeat("x", 1023)+"\n", 2048)), 0
-	_, err := indexSegment(text, text.Size(), func() error { pauses++; return nil })
+	err := newIndexer().read(text, text.Size(), func() error { pauses++; return nil })
 	ends(t, "indexing", err, nil)
 	equal(t, "pauses", pauses, 2)
 	stop := func() error { return errEnough }
-	_, err = indexSegment(text, text.Size(), stop)
+	err = newIndexer().read(text, text.Size(), stop)
 	ends(t, "indexing", err, errEnough)
 	ends(t, "compressing", pack(io.Discard, text, stop), errEnough)
 

@@ -22,10 +22,10 @@ var errBadIndex = errors.New("audit: the index is damaged")
 
 // index is an index file, opened for questions.
 type index struct {
-	f           *os.File
-	size        int64   // of the segment
-	starts      []int64 // of its blocks
-	terms, uses indexTable
+	f                  *os.File
+	size               int64   // of the segment
+	starts             []int64 // of its blocks
+	terms, uses, names indexTable
 }
 
 // indexTable tells where the buckets of a table are.
@@ -82,7 +82,7 @@ func (x *index) readHead() error {
 		x.starts[i] = x.starts[i-1] + int64(n2.next())
 	}
 	at := x.terms.read(&n2, int64(indexPrefix+size))
-	x.uses.read(&n2, at)
+	x.names.read(&n2, x.uses.read(&n2, at))
 	if n2.bad {
 		return errBadIndex
 	}
@@ -122,7 +122,7 @@ func (x *index) numbered(t *indexTable, i int) ([]byte, error) {
 
 // check reads the whole index.
 func (x *index) check() error {
-	for _, t := range []*indexTable{&x.terms, &x.uses} {
+	for _, t := range []*indexTable{&x.terms, &x.uses, &x.names} {
 		for i := range t.sums {
 			if _, err := x.numbered(t, i); err != nil {
 				return err
@@ -159,12 +159,15 @@ func (x *index) blocksOf(t term) (found []uint32, err error) {
 		return nil, err
 	}
 	n := numbers{b: b}
-	for len(n.b) > 0 && !n.bad {
-		h, first, more := n.word(), n.next(), uint64(0)
+	for h := uint64(0); len(n.b) > 0 && !n.bad; {
+		var first, more uint64
+		if h += n.next(); len(x.starts) > 1 {
+			first = n.next()
+		}
 		if first&1 == 1 {
 			more = n.next()
 		}
-		if h != hash {
+		if h != uint64(hash) {
 			continue
 		}
 		for i := first >> 1; i <= first>>1+more && i < uint64(len(x.starts)); i++ {

@@ -16,13 +16,14 @@ const blockSize = 64 << 10
 
 // indexer makes the index of one segment.
 type indexer struct {
-	starts []int64 // where each block begins
-	end    int64
-	terms  [termKinds]map[string]*posting
-	ids    []entry // eventIDs, one per record
-	uses   map[useKey]*useCount
-	r      traitReader
-	noted  uint32 // the block for which the terms in r were added last
+	blockSize int64
+	starts    []int64 // where each block begins
+	end       int64
+	terms     [termKinds]map[string]*posting
+	ids       []entry // eventIDs, one per record
+	uses      map[useKey]*useCount
+	r         traitReader
+	noted     uint32 // the block for which the terms in r were added last
 
 	// recent has the term that was found last at each place of traits.each: most records share theirs with the one before.
 	recent [16]struct {
@@ -50,7 +51,7 @@ func (e entry) order() uint64 { return uint64(e.hash)<<32 | uint64(e.first) }
 type posting struct{ runs []entry }
 
 func newIndexer() *indexer {
-	x := &indexer{uses: make(map[useKey]*useCount)}
+	x := &indexer{blockSize: blockSize, uses: make(map[useKey]*useCount)}
 	for i := range x.terms {
 		x.terms[i] = make(map[string]*posting)
 	}
@@ -59,7 +60,7 @@ func newIndexer() *indexer {
 
 // line takes the next line of the segment. Lines that are no records only take their place.
 func (x *indexer) line(l oneLine) {
-	if n := len(x.starts); n == 0 || l.offset-x.starts[n-1] >= blockSize {
+	if n := len(x.starts); n == 0 || l.offset-x.starts[n-1] >= x.blockSize {
 		x.starts = append(x.starts, l.offset)
 	}
 	x.end = l.end
@@ -116,14 +117,16 @@ func (p *posting) add(block uint32) {
 
 // Index files (all numbers are unsigned varints unless their width is given):
 //
-//	indexMagic | 4 bytes: size of the head | 4 bytes: CRC-32C of the head | head | buckets of terms | buckets of uses
-//	head: size of the segment, number of blocks, size of each block but the last, then for terms and for uses:
+//	indexMagic | 4 bytes: size of the head | 4 bytes: CRC-32C of the head | head | buckets of terms | of uses | of names
+//	head: size of the segment, number of blocks, size of each block but the last, then for each of the three tables:
 //	  bits of the bucket's number, and for each bucket its size and 4 bytes of CRC-32C
-//	a bucket of terms: 4 bytes of fingerprint, first block << 1 | long, if long: how many blocks follow without a gap
+//	a bucket of terms: for each run its fingerprint less the one before, then, unless there is only one block:
+//	  first block << 1 | long, if long: how many blocks follow without a gap
 //
 // A term's bucket are the highest bits of its fingerprint. So a question reads the head and one bucket.
+// An index of another version counts as damaged.
 const (
-	indexMagic  = "trent audit index 1\n"
+	indexMagic  = "trent audit index 2\n"
 	indexPrefix = len(indexMagic) + 8
 	bucketSize  = 4 << 10 // aimed at
 )
@@ -148,11 +151,18 @@ func (x *indexer) encode() []byte {
 	for i := 1; i < len(x.starts); i++ {
 		head = binary.AppendUvarint(head, uint64(x.starts[i]-x.starts[i-1]))
 	}
-	var terms, uses buckets
-	terms.begin(len(entries) * 7)
+	var terms, uses, names buckets
+	terms.begin(len(entries) * 4)
+	before := uint32(0)
 	for _, e := range entries {
 		b := terms.at(e.hash)
-		*b = binary.BigEndian.AppendUint32(*b, e.hash)
+		if len(*b) == 0 {
+			before = 0
+		}
+		*b, before = binary.AppendUvarint(*b, uint64(e.hash-before)), e.hash
+		if len(x.starts) == 1 {
+			continue
+		}
 		if e.more == 0 {
 			*b = binary.AppendUvarint(*b, uint64(e.first)<<1)
 			continue
@@ -160,13 +170,13 @@ func (x *indexer) encode() []byte {
 		*b = binary.AppendUvarint(*b, uint64(e.first)<<1|1)
 		*b = binary.AppendUvarint(*b, uint64(e.more))
 	}
-	x.encodeUses(&uses)
-	head = uses.head(terms.head(head))
-	out := append(make([]byte, 0, indexPrefix+len(head)+terms.size()+uses.size()), indexMagic...)
+	x.encodeUses(&uses, &names)
+	head = names.head(uses.head(terms.head(head)))
+	out := append(make([]byte, 0, indexPrefix+len(head)+terms.size()+uses.size()+names.size()), indexMagic...)
 	out = binary.BigEndian.AppendUint32(out, uint32(len(head)))
 	out = binary.BigEndian.AppendUint32(out, crc32.Checksum(head, castagnoli))
 	out = append(out, head...)
-	for _, b := range slices.Concat(terms.list, uses.list) {
+	for _, b := range slices.Concat(terms.list, uses.list, names.list) {
 		out = append(out, b...)
 	}
 	return out
@@ -203,18 +213,17 @@ func (t *buckets) size() (n int) {
 	return n
 }
 
-// indexSegment reads a segment and makes its index. pause is called after every MiB.
-func indexSegment(src io.ReaderAt, size int64, pause func() error) (*indexer, error) {
-	x := newIndexer()
+// read takes all lines of a segment. pause is called after every MiB.
+func (x *indexer) read(src io.ReaderAt, size int64, pause func() error) error {
 	r := newLineReader(io.NewSectionReader(src, 0, size), 0)
 	paused := int64(0)
 	for {
 		line, err := r.read()
 		if errors.Is(err, io.EOF) {
-			return x, nil
+			return nil
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if bytes.IndexByte(line.text, 0) >= 0 {
 			line.long = true // a hole; no record can be read there
@@ -223,7 +232,7 @@ func indexSegment(src io.ReaderAt, size int64, pause func() error) (*indexer, er
 		if line.end-paused >= 1<<20 {
 			paused = line.end
 			if err := pause(); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}

@@ -19,6 +19,19 @@ import (
 // specification (BGZF): every gzip tool reads it, and each of its members can be read without those before.
 const packedSuffix = ".gz"
 
+// forms are what a segment's file can have after the segment's name, in the order in which they are looked for.
+var forms = []string{"", packedSuffix, zstdSuffix}
+
+// inAnyForm calls try with the names that a segment's file can have, until one exists. It returns that name.
+func inAnyForm[T any](name string, try func(string) (T, error)) (v T, found string, err error) {
+	for _, suffix := range forms {
+		if v, err = try(name + suffix); !errors.Is(err, fs.ErrNotExist) {
+			return v, name + suffix, err
+		}
+	}
+	return v, name, err
+}
+
 // segmentFile is a segment opened for reading, compressed or not. It must not be used concurrently.
 type segmentFile struct {
 	src    io.ReaderAt
@@ -29,6 +42,7 @@ type segmentFile struct {
 
 	text []byte // of the member that was read last
 	at   int    // its number
+	held *frame // keeps a frame's text from the collector, for other readers too
 }
 
 // member is a part of a compressed segment.
@@ -40,11 +54,7 @@ type member struct {
 
 // openSegment opens a segment by its name, whether it is compressed or not.
 func openSegment(dir, name string) (*segmentFile, error) {
-	f, err := os.Open(filepath.Join(dir, name))
-	if errors.Is(err, fs.ErrNotExist) {
-		name += packedSuffix
-		f, err = os.Open(filepath.Join(dir, name))
-	}
+	f, name, err := inAnyForm(name, func(name string) (*os.File, error) { return os.Open(filepath.Join(dir, name)) })
 	if err != nil {
 		return nil, err
 	}
@@ -58,13 +68,19 @@ func openSegment(dir, name string) (*segmentFile, error) {
 // newSegmentFile takes over an open file.
 func newSegmentFile(src io.ReaderAt, closer func() error, name string, size int64) (*segmentFile, error) {
 	s := &segmentFile{src: src, close: closer, name: name, size: size, at: -1}
-	if strings.HasSuffix(name, packedSuffix) {
-		if err := s.members(size); err != nil {
-			return nil, errors.Join(err, closer())
-		}
+	var err error
+	if s.isZstd() {
+		err = s.frames(size)
+	} else if strings.HasSuffix(name, packedSuffix) {
+		err = s.members(size)
+	}
+	if err != nil {
+		return nil, errors.Join(err, closer())
 	}
 	return s, nil
 }
+
+func (s *segmentFile) isZstd() bool { return strings.HasSuffix(s.name, zstdSuffix) }
 
 // Close closes the file.
 func (s *segmentFile) Close() error { return s.close() }
@@ -137,6 +153,13 @@ func (s *segmentFile) unpack(i int) error {
 	want := s.size - m.from
 	if i+1 < len(s.packed) {
 		want = s.packed[i+1].from - m.from
+	}
+	if s.isZstd() {
+		if s.held = decodeFrame(raw, want); s.held == nil {
+			return fmt.Errorf("audit: %s is damaged at byte %d", s.name, m.offset)
+		}
+		s.text, s.at = s.held.text, i
+		return nil
 	}
 	text := make([]byte, want)
 	_, err := io.ReadFull(flate.NewReader(bytes.NewReader(raw[packHeader:])), text)

@@ -46,7 +46,7 @@ func (l *Log) retire(ctx context.Context, closed []slot) (int, error) {
 	for _, s := range closed[:n] {
 		name := s.segment()
 		// The head goes last: a segment without one would look tampered with.
-		for _, file := range []string{name, name + packedSuffix, indexName(name), s.head()} {
+		for _, file := range []string{name, name + packedSuffix, name + zstdSuffix, indexName(name), s.head()} {
 			if err := l.fs.remove(file); err != nil {
 				return 0, fmt.Errorf("removing %s: %w", file, err)
 			}
@@ -73,11 +73,9 @@ func (l *Log) outlived(closed []slot) (n int, reason string, err error) {
 	total := int64(0)
 	sizes := make([]int64, len(closed))
 	for i, s := range closed {
-		id, err := l.fs.stat(s.segment())
+		id, _, err := inAnyForm(s.segment(), l.fs.stat)
 		if err != nil {
-			if id, err = l.fs.stat(s.segment() + packedSuffix); err != nil {
-				return 0, "", err
-			}
+			return 0, "", err
 		}
 		sizes[i] = id.size
 		total += id.size

@@ -92,11 +92,12 @@ func list(names []string) listing {
 		return slots[n]
 	}
 	for _, name := range names {
-		if n, ok := parseName(name, segmentSuffix); ok {
-			at(n).segments = append(at(n).segments, name)
-		} else if n, ok := parseName(name, segmentSuffix+packedSuffix); ok {
-			// The plain file may still be there: names are sorted, so it came first.
-			if plain := strings.TrimSuffix(name, packedSuffix); !slices.Contains(at(n).segments, plain) {
+		plain, packed := strings.CutSuffix(name, packedSuffix)
+		if !packed {
+			plain = strings.TrimSuffix(name, zstdSuffix)
+		}
+		if n, ok := parseName(plain, segmentSuffix); ok {
+			if !slices.Contains(at(n).segments, plain) { // the plain file may still be there too
 				at(n).segments = append(at(n).segments, plain)
 			}
 		} else if n, ok := parseName(name, headSuffix); ok {

@@ -126,7 +126,7 @@ func TestStepsEndAtTheirFirstFailure(t *testing.T) {
 			l.cfg.KeepFor, l.cfg.Now = 1, func() time.Time { return testTime.Add(time.Hour) }
 			return l.keepUp(context.Background())
 		},
-			"names stat- read write! sync! remove remove remove remove syncdir"},
+			"names stat read write! sync! remove remove remove remove remove syncdir"},
 		{"upkeep is done", func(s still) {
 			s.sealed()
 			s.log.cfg.Compress = true
@@ -159,8 +159,6 @@ func TestStepsEndAtTheirFirstFailure(t *testing.T) {
 					want = append(want, cleanup)
 				case strings.HasSuffix(step, "?"):
 					want, wantErr = got, nil
-				case strings.HasSuffix(step, "-"): // the compressed file is looked for instead
-					want, wantErr = append(want, "stat"), os.ErrNotExist
 				case strings.HasSuffix(step, "~"):
 					wantErr = nil
 				}

@@ -14,7 +14,7 @@ const (
 	termAccessKey
 	termPrincipal
 	termUserName
-	termResource // an ARN, a key id, or what follows the last slash or colon of an ARN
+	termResource // what follows the last slash or colon of an ARN, or a key id
 	termResourceType
 	termReadOnly
 	termKinds
@@ -32,9 +32,9 @@ func (f *Filter) terms() (list []term) {
 	for _, t := range []term{
 		{termEventID, f.EventID}, {termEventName, f.EventName}, {termEventSource, f.EventSource}, {termAccount, f.AccountID},
 		{termErrorCode, f.ErrorCode}, {termAccessKey, f.AccessKeyID}, {termPrincipal, f.Principal}, {termUserName, f.UserName},
-		{termResource, f.Key}, {termResource, f.ResourceName}, {termResourceType, f.ResourceType},
+		{termResource, string(lastPart([]byte(f.Key)))}, {termResource, string(lastPart([]byte(f.ResourceName)))}, {termResourceType, f.ResourceType},
 	} {
-		if t.value != "" && !(f.AnyCase && (t.kind == termEventName || t.kind == termErrorCode || t.kind == termUserName)) {
+		if t.value != "" {
 			list = append(list, t)
 		}
 	}
@@ -54,12 +54,12 @@ func boolText(b bool) string {
 // hash is the fingerprint of a term in an index file.
 func (t term) hash() uint32 { return hashOf(t.kind, t.value) }
 
-// hashOf is FNV-1a over kind and value, its bits mixed once more.
+// hashOf is FNV-1a over kind and the value in lower case, its bits mixed once more.
 func hashOf[T string | []byte](kind termKind, value T) uint32 {
 	h := uint64(14695981039346656037)
 	h = (h ^ uint64(kind)) * 1099511628211
 	for i := range len(value) {
-		h = (h ^ uint64(value[i])) * 1099511628211
+		h = (h ^ uint64(lowerCase[value[i]])) * 1099511628211
 	}
 	h ^= h >> 33
 	h *= 0xff51afd7ed558ccd
@@ -174,16 +174,14 @@ func (r *traits) each(add func(kind termKind, value []byte)) {
 	}
 	for _, x := range r.resources {
 		add(termResourceType, x.kind)
-		add(termResource, x.arn)
-		add(termResource, x.arn[bytes.LastIndexAny(x.arn, "/:")+1:])
+		add(termResource, lastPart(x.arn))
 	}
 	for _, id := range r.named {
-		add(termResource, id)
-		if _, short, ok := bytes.Cut(id, []byte(":key/")); ok {
-			add(termResource, short)
-		}
+		add(termResource, lastPart(id))
 	}
 }
+
+func lastPart(arn []byte) []byte { return arn[bytes.LastIndexAny(arn, "/:")+1:] }
 
 // accountOf returns the account in an ARN.
 func accountOf(arn []byte) []byte {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"slices"
 	"time"
 )
@@ -51,6 +50,10 @@ func (l *Log) upkeepTask(ctx context.Context) {
 
 // keepUp goes through the closed segments, newest first, because those are asked for most.
 func (l *Log) keepUp(ctx context.Context) error {
+	select {
+	case <-l.upkeep.wake: // this round will see that segment
+	default:
+	}
 	unsealed := l.firstUnsealed() // before the listing, which then has the heads of all earlier segments
 	names, err := l.fs.names()
 	if err != nil {
@@ -66,18 +69,26 @@ func (l *Log) keepUp(ctx context.Context) error {
 		return err
 	}
 	closed = closed[gone:]
-	pause := rests(ctx)
+	// A segment that closes meanwhile ends the rests, or a busy node would fall behind. Then the round
+	// begins again, so that a backlog holds up neither new segments nor retention.
+	behind := func() bool { return len(l.upkeep.wake) > 0 }
+	pause, worked := rests(ctx, behind), false
 	for _, s := range slices.Backward(closed) {
+		if worked && behind() {
+			return nil
+		}
 		name := s.segment()
 		_, plain := slices.BinarySearch(names, name)
 		_, indexed := slices.BinarySearch(names, indexName(name))
-		if !indexed || !l.upkeep.checked[s.number] && l.badIndex(name) {
+		if !indexed || plain && l.cfg.Zstd || !l.upkeep.checked[s.number] && l.badIndex(name) {
+			worked = true
 			if err := l.makeIndex(name, pause); err != nil {
 				return fmt.Errorf("indexing %s: %w", name, err)
 			}
 		}
 		l.upkeep.checked[s.number] = true
-		if plain && l.cfg.Compress {
+		if plain && (l.cfg.Compress || l.cfg.Zstd) {
+			worked = true
 			if err := l.compress(name, pause); err != nil {
 				return fmt.Errorf("compressing %s: %w", name, err)
 			}
@@ -124,10 +135,14 @@ func (l *Log) closedSlots(slots []slot) []slot {
 	})
 }
 
-// rests returns a pause that keeps the caller's share of a processor small.
-func rests(ctx context.Context) func() error {
+// rests returns a pause that keeps the caller's share of a processor small, unless it is behind.
+func rests(ctx context.Context, behind func() bool) func() error {
 	began := time.Now()
 	return func() error {
+		if behind() {
+			began = time.Now()
+			return ctx.Err()
+		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -140,11 +155,7 @@ func rests(ctx context.Context) func() error {
 
 // openSegment opens a closed segment of the log.
 func (l *Log) openSegment(name string) (*segmentFile, error) {
-	f, err := l.fs.open(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		name += packedSuffix
-		f, err = l.fs.open(name)
-	}
+	f, name, err := inAnyForm(name, l.fs.open)
 	if err != nil {
 		return nil, err
 	}
@@ -173,8 +184,11 @@ func (l *Log) makeIndex(name string, pause func() error) error {
 		return err
 	}
 	defer f.Close()
-	x, err := indexSegment(f, f.size, pause)
-	if err != nil {
+	x := newIndexer()
+	if f.isZstd() || f.packed == nil && l.cfg.Zstd {
+		x.blockSize = frameSize // less cannot be read
+	}
+	if err := x.read(f, f.size, pause); err != nil {
 		return err
 	}
 	return writeFile(l.fs, indexName(name), x.encode())
@@ -188,6 +202,9 @@ func (l *Log) compress(name string, pause func() error) error {
 	}
 	defer f.Close()
 	packed := name + packedSuffix
+	if l.cfg.Zstd {
+		packed = name + zstdSuffix
+	}
 	if err := l.fs.remove(packed + tmpSuffix); err != nil {
 		return err
 	}
@@ -195,7 +212,11 @@ func (l *Log) compress(name string, pause func() error) error {
 	if err != nil {
 		return err
 	}
-	err = pack(io.NewOffsetWriter(to, 0), io.NewSectionReader(f, 0, f.size), pause)
+	if l.cfg.Zstd {
+		err = packZstd(io.NewOffsetWriter(to, 0), f, f.size, pause)
+	} else {
+		err = pack(io.NewOffsetWriter(to, 0), io.NewSectionReader(f, 0, f.size), pause)
+	}
 	if err == nil {
 		err = to.sync()
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"io"
 	"io/fs"
@@ -101,61 +100,12 @@ func (u *useCount) add(v useCount) {
 	}
 }
 
-// useHash is the fingerprint by which the uses of a key are found.
-func useHash(keyARN string) uint32 { return term{termResource, keyID(keyARN)}.hash() }
-
-// A bucket of uses holds for each: texts of key, principal, account and event, 1 if committed, count, failed, first and
-// last in seconds since 1970.
-func (x *indexer) encodeUses(t *buckets) {
-	t.begin(len(x.uses) * 180)
-	keys := make([]useKey, 0, len(x.uses))
-	for k := range x.uses {
-		keys = append(keys, k)
-	}
-	slices.SortFunc(keys, func(a, b useKey) int {
-		return cmp.Or(strings.Compare(a.key, b.key), strings.Compare(a.principal, b.principal), strings.Compare(a.account, b.account), strings.Compare(a.event, b.event))
-	})
-	for _, k := range keys {
-		u, b := x.uses[k], t.at(useHash(k.key))
-		for _, text := range []string{k.key, k.principal, k.account, k.event} {
-			*b = append(binary.AppendUvarint(*b, uint64(len(text))), text...)
-		}
-		committed := uint64(0)
-		if k.committed {
-			committed = 1
-		}
-		for _, n := range []uint64{committed, u.count, u.failed, u.first.unix(), u.last.unix()} {
-			*b = binary.AppendUvarint(*b, n)
-		}
-	}
-}
-
 func (s stamp) unix() uint64 {
 	t, err := time.Parse(eventTimeLayout, s.String())
 	if err != nil || t.Unix() < 0 {
 		return 0
 	}
 	return uint64(t.Unix())
-}
-
-// usesOf returns the uses of a key in the segment.
-func (x *index) usesOf(key string) (list []Use, err error) {
-	b, err := x.bucket(&x.uses, useHash(key))
-	if err != nil {
-		return nil, err
-	}
-	n := numbers{b: b}
-	for len(n.b) > 0 && !n.bad {
-		u := Use{Key: n.text(), Principal: n.text(), Account: n.text(), EventName: n.text(), Committed: n.next() == 1, Count: n.next(), Failed: n.next()}
-		u.First, u.Last = time.Unix(int64(n.next()), 0).UTC(), time.Unix(int64(n.next()), 0).UTC()
-		if u.Key == key || keyID(u.Key) == key {
-			list = append(list, u)
-		}
-	}
-	if n.bad {
-		return nil, errBadIndex
-	}
-	return list, nil
 }
 
 // Uses returns who used a key, given by ARN or key id, in the records of dir whose eventTime is in [from, to); a zero time sets no bound.
@@ -194,7 +144,7 @@ func (s *searcher) uses(slot slot) ([]Use, error) {
 			return list, nil
 		}
 	}
-	f, err := openSegment(s.dir, slot.segment())
+	f, err := openToSearch(s.ctx, s.dir, slot.segment())
 	if err != nil {
 		return nil, err
 	}

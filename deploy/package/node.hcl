@@ -21,5 +21,6 @@ listener "ops" {
 }
 
 audit {
-  dir = "/var/log/trent"
+  dir      = "/var/log/trent"
+  compress = "zstd"
 }

@@ -25,7 +25,8 @@ cluster {
 }
 
 audit {
-  dir = "/var/log/trent"
+  dir      = "/var/log/trent"
+  compress = "zstd"
 }
 
 log {

@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"os"
@@ -11,10 +12,12 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 
+	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/cli/auditcmd"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/iamclient"
 	"github.com/trentkms/trent/internal/node/nodetest"
+	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/testutil"
 )
 
@@ -66,6 +69,12 @@ func TestPartialResultsSaySo(t *testing.T) {
 	stop[2]()
 	nodetest.Wait(t, "a leader", func() bool { return g.nodes[0].Readable(t.Context()) == nil })
 	check("with a node down", 2, "Node "+nodes[2].Node+" did not answer", true)
+	tail := testutil.Must(operator.TailEvents.Open(t.Context(), &admin.Flags{}, operator.AuditQuery{EventName: "sign", WithGaps: true}))(t)
+	line, err := bufio.NewReader(tail).ReadString('\n')
+	if want := `{"gap":{"reason":"Unreachable","node":"` + nodes[2].Node + `"}}`; err != nil || strings.TrimSpace(line) != want {
+		t.Errorf("the tail begins with %q, %v; want %s", line, err, want)
+	}
+	_ = tail.Close()
 	nodetest.Wait(t, "the removal", func() bool {
 		return g.nodes[0].Members().Remove(t.Context(), nodes[2].Node) == nil && g.nodes[0].Cluster().State().Removed(nodes[2].Node)
 	})

@@ -24,7 +24,8 @@ func (n *Node) openAudit(nodeID string) (*audit.Log, error) {
 	return audit.Open(audit.Config{
 		Dir: n.cfg.Audit.Dir, NodeID: nodeID, Fsync: audit.FsyncMode(n.cfg.Audit.Fsync), Interval: n.cfg.Audit.SyncInterval,
 		SegmentSize: n.cfg.Audit.SegmentSize, SegmentAge: n.cfg.Audit.MaxAge, Signer: headSigner{n}, OnHead: n.commitHead, Fatal: n.fatal, Logger: n.log,
-		KeepFor: time.Duration(n.cfg.Audit.KeepDays) * 24 * time.Hour, KeepSize: n.cfg.Audit.KeepSize, Compress: n.cfg.Audit.Compress, Hold: n.eventsHold,
+		KeepFor: time.Duration(n.cfg.Audit.KeepDays) * 24 * time.Hour, KeepSize: n.cfg.Audit.KeepSize, Compress: n.cfg.Audit.Compress,
+		Zstd: n.cfg.Audit.Zstd, Hold: n.eventsHold,
 	})
 }
 

@@ -3,6 +3,8 @@ package pipeline
 import (
 	"encoding/hex"
 	mathrand "math/rand/v2"
+	"sync/atomic"
+	"time"
 )
 
 // idSize is the length of an id in text.
@@ -15,11 +17,29 @@ func NewID() string {
 	return string(s[:])
 }
 
-// newIDs makes the ids of a request and its event with one allocation.
-func newIDs() (request, event string) {
+// ending is the last group of the ids that were made in one second.
+type ending struct {
+	unix int64
+	text string
+}
+
+var lastEnding atomic.Pointer[ending]
+
+// newIDs makes the ids of a request and its event with one allocation. Their last group is drawn once a
+// second, which makes compressed audit segments a tenth smaller. The 74 bits before it keep the ids of a
+// second apart: at 100,000 ids a second, two meet once in 100,000 years.
+func newIDs(now time.Time) (request, event string) {
 	var s [2 * idSize]byte
 	putID(s[:idSize])
 	putID(s[idSize:])
+	const last = idSize - 12
+	e := lastEnding.Load()
+	if e == nil || e.unix != now.Unix() {
+		e = &ending{now.Unix(), string(s[last:idSize])}
+		lastEnding.Store(e)
+	}
+	copy(s[last:], e.text)
+	copy(s[idSize+last:], e.text)
 	both := string(s[:])
 	return both[:idSize], both[idSize:]
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -95,6 +96,33 @@ func decode(value []byte, v any) error {
 	return nil
 }
 
+// getRow reads a row of a day, or an empty one.
+func getRow(day *bolt.Bucket, key []byte) (*row, error) {
+	r := new(row)
+	err := decode(day.Get(key), r)
+	for i := range r.Callers {
+		r.Callers[i].Name = r.Prefix + r.Callers[i].Name
+	}
+	r.Prefix = ""
+	return r, err
+}
+
+// putRow stores a row, which is of no use afterwards. Most of it would be the same beginning of ARNs.
+func putRow(day *bolt.Bucket, key []byte, r *row) error {
+	for i, c := range r.Callers {
+		if i == 0 {
+			r.Prefix = c.Name
+		}
+		for !strings.HasPrefix(c.Name, r.Prefix) {
+			r.Prefix = r.Prefix[:len(r.Prefix)-1]
+		}
+	}
+	for i := range r.Callers {
+		r.Callers[i].Name = r.Callers[i].Name[len(r.Prefix):]
+	}
+	return put(day, key, r)
+}
+
 // open opens the file, and notes what an upgrade or a crash has left out.
 func (s *Store) open() error {
 	db, err := bolt.Open(s.cfg.Path, 0o600, &bolt.Options{Timeout: time.Second, FreelistType: bolt.FreelistMapType})
@@ -132,14 +160,14 @@ func write(tx *bolt.Tx, at slot, m *minute) error {
 	prefix := at.account + "/"
 	totals := make(map[string]Counts, len(m.keys))
 	for _, id := range slices.Sorted(maps.Keys(m.keys)) { // bbolt inserts fast only in order
-		var day row
 		key := []byte(prefix + id)
-		if err := decode(days.Get(key), &day); err != nil {
+		day, err := getRow(days, key)
+		if err != nil {
 			return err
 		}
 		day.merge(m.keys[id], keyCallers)
 		totals[id] = day.Operations.sum()
-		if err := put(days, key, &day); err != nil {
+		if err := putRow(days, key, day); err != nil {
 			return err
 		}
 	}
@@ -157,8 +185,8 @@ func write(tx *bolt.Tx, at slot, m *minute) error {
 		return err
 	}
 
-	var day row
-	if err := decode(days.Get([]byte(prefix)), &day); err != nil {
+	day, err := getRow(days, []byte(prefix))
+	if err != nil {
 		return err
 	}
 	day.merge(&m.row, maxRanked)
@@ -167,7 +195,7 @@ func write(tx *bolt.Tx, at slot, m *minute) error {
 		totals[k.Name] = k.Counts
 	}
 	day.Keys, day.MoreKeys = busiest(totals, maxRanked), day.MoreKeys || stored.MoreKeys || len(totals) > maxRanked
-	return put(days, []byte(prefix), &day)
+	return putRow(days, []byte(prefix), day)
 }
 
 // expire removes the periods that are too old, and one more if the file is too large: the oldest day

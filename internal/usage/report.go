@@ -182,11 +182,11 @@ func timeOf(unix int64) time.Time {
 func (s *sum) addDays(tx *bolt.Tx) error {
 	key, c := []byte(s.q.Account+"/"+s.q.Key), tx.Cursor()
 	for name, _ := c.Seek([]byte{dayBucket}); len(name) > 0 && name[0] == dayBucket; name, _ = c.Next() {
-		var day row
-		if err := decode(tx.Bucket(name).Get(key), &day); err != nil {
+		day, err := getRow(tx.Bucket(name), key)
+		if err != nil {
 			return err
 		}
-		if s.addRow(timeAt(name[1:]), &day); s.q.byDay() {
+		if s.addRow(timeAt(name[1:]), day); s.q.byDay() {
 			s.addPoint(timeAt(name[1:]), day.Operations)
 		}
 	}

@@ -152,6 +152,8 @@ type row struct {
 	MoreKeys    bool    `cbor:"4,keyasint,omitempty"`
 	LastUse     Last    `cbor:"5,keyasint,omitzero"`
 	LastFailure Last    `cbor:"6,keyasint,omitzero"`
+	// Prefix is what the callers' names have in common. Only the file has it, and has the names without it.
+	Prefix string `cbor:"7,keyasint,omitempty"`
 }
 
 func (r *row) count(c *Call, callers int) {

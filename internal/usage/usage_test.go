@@ -6,12 +6,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	bolt "go.etcd.io/bbolt"
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/internal/testutil"
@@ -242,21 +244,27 @@ func BenchmarkFleet(b *testing.B) {
 	for i := range 20_000 {
 		keys, roles = append(keys, fmt.Sprintf("%08x-12ab-34cd-56ef-1234567890ab", rand.Uint32())), append(roles, fmt.Sprint("arn:aws:iam::111122223333:role/app-", i%100))
 	}
-	c, n, writing := call("", Succeeded), 0, time.Duration(0)
+	processorTime := func() int64 {
+		var u syscall.Rusage
+		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+		return u.Utime.Nano() + u.Stime.Nano()
+	}
+	c, n, began := call("", Succeeded), 0, processorTime()
 	for b.Loop() {
 		c.Caller = roles[rand.IntN(100)]
 		c.Session = c.Caller
 		s.Count(c, keys[rand.IntN(len(keys))])
 		if n++; n%600_000 == 0 {
-			began := time.Now()
 			if err := s.flush(true, false); err != nil {
 				b.Fatal(err)
 			}
-			writing += time.Since(began)
 		}
 	}
-	b.ReportMetric(float64(writing)/float64(n), "ns-writing/op")
-	if info, err := os.Stat(s.cfg.Path); err == nil {
-		b.ReportMetric(float64(info.Size())/1e6, "MB")
-	}
+	b.ReportMetric(float64(processorTime()-began)/float64(n), "cpu-ns/op")
+	_ = s.db.View(func(tx *bolt.Tx) error {
+		if day := tx.Bucket(bucketName(dayBucket, c.At.Truncate(day).Unix())); day != nil {
+			b.ReportMetric(float64(day.Stats().LeafAlloc)/float64(len(keys)), "B/key/day")
+		}
+		return nil
+	})
 }

@@ -137,7 +137,10 @@ type Audit struct {
 	SegmentAge  string `hcl:"segment_age,optional"`
 	KeepDays    int    `hcl:"keep_days,optional"` // closed segments are removed after so many days; 0: never
 	KeepSize    int64  `hcl:"keep_size,optional"` // bytes of closed segments; the oldest go first; 0: no limit
-	Compress    bool   `hcl:"compress,optional"`  // closed segments
+	// Compression is the setting compress: true, false, "gzip" or "zstd".
+	Compression string `hcl:"compress,optional"`
+	// Compress says that closed segments are compressed, and Zstd that it is not with gzip.
+	Compress, Zstd bool
 
 	// ProtectFor is how long no account can make the records of others leave the log; "0s": not at all.
 	ProtectFor string `hcl:"protect_for,optional"`
@@ -457,6 +460,13 @@ func (a *Audit) complete(base, dataDir string) error {
 		if a.Window, err = duration(a.ProtectFor, time.Hour); err != nil {
 			return fmt.Errorf("protect_for: %w", err)
 		}
+	}
+	switch a.Compression {
+	case "":
+	case "true", "1", "gzip", "zstd", "false", "0": // HCL turns a bool into text, and has always taken "1" and "0" for one
+		a.Compress, a.Zstd = a.Compression != "false" && a.Compression != "0", a.Compression == "zstd"
+	default:
+		return fmt.Errorf("compress is %q; it is \"zstd\", \"gzip\" (also true), or false", a.Compression)
 	}
 	setDefault(&a.SegmentSize, 64<<20)
 	if a.SegmentSize < 1<<20 {

@@ -156,6 +156,7 @@ func TestRefusals(t *testing.T) {
 		{"event type", `listener "api" {`, "events \"e\" {\n  file = \"e\"\n  detail_types = [\"x\"]\n}\nlistener \"api\" {", "is none of"},
 		{"notice without days", `listener "api" {`, "events \"e\" {\n  file = \"e\"\n  detail_types = [\"KMS CMK Unused\"]\n}\nlistener \"api\" {", "needs days_before"},
 		{"days before", `listener "api" {`, "events \"e\" {\n  file = \"e\"\n  days_before = [30, 0]\n}\nlistener \"api\" {", "days_before: 0 is not"},
+		{"compression", `listener "api" {`, "audit {\n  compress = \"xz\"\n}\nlistener \"api\" {", `compress is "xz"`},
 		{"segment age", `listener "api" {`, "audit {\n  segment_age = \"old\"\n}\nlistener \"api\" {", "segment_age"},
 		{"continuous", `listener "api" {`, "backup {\n  every = \"1h\"\n  directory = \"b\"\n  continuous = true\n}\nlistener \"api\" {", "continuous needs a command"},
 		{"segment size", `listener "api" {`, "audit {\n  segment_size = 5\n}\nlistener \"api\" {", "at least 1048576"},
@@ -236,4 +237,16 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("a configuration %v and an error %v", c, err)
 		}
 	})
+}
+
+func TestAuditCompression(t *testing.T) {
+	for value, want := range map[string][2]bool{`true`: {true, false}, `"true"`: {true, false}, `"gzip"`: {true, false}, `"zstd"`: {true, true}, `false`: {}} {
+		f, err := Parse("node.hcl", []byte(minimal+"audit {\n  compress = "+value+"\n}\n"))
+		if err != nil {
+			t.Fatalf("compress = %s: %v", value, err)
+		}
+		if got := [2]bool{f.Audit.Compress, f.Audit.Zstd}; got != want {
+			t.Errorf("compress = %s gives Compress and Zstd %v, want %v", value, got, want)
+		}
+	}
 }

@@ -38,6 +38,10 @@ service:
   type: ClusterIP
   port: 7600
 
+audit:
+  # Of closed segments: zstd, gzip or false. A release before 0.3.0 cannot read zstd.
+  compress: zstd
+
 storage:
   size: 20Gi
   className: ""

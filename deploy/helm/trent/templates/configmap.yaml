@@ -45,6 +45,12 @@ data:
       advertise_env = "TRENT_ADVERTISE"
       drain_delay   = "{{ .Values.drainDelay }}"
     }
+    {{- with .Values.audit }}
+
+    audit {
+      compress = "{{ .compress }}"
+    }
+    {{- end }}
 
     log {
       format = "json"
