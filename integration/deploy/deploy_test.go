@@ -211,6 +211,9 @@ func TestChart(t *testing.T) {
 				t.Fatal(err)
 			}
 			pod := at(t, set, "spec", "template", "spec").(map[string]any)
+			if !cfg.Audit.Zstd {
+				t.Errorf("compress is %q, want zstd", cfg.Audit.Compression)
+			}
 			checkMounts(t, pod, cfg)
 			checkPorts(t, docs, at(t, pod, "containers", 0), cfg)
 			labels := at(t, set, "spec", "template", "metadata", "labels")

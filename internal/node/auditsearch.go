@@ -23,7 +23,7 @@ import (
 var EventNames = sync.OnceValue(func() []string {
 	names := []string{
 		"DeleteKey", "RotateKey", "DeleteExpiredKeyMaterial", "SynchronizeMultiRegionKey", audit.EventRemoveSegments,
-		"RestoreSnapshot", "RecoverQuorum", "RecoverRootCredentials", "SearchEvents", "GetUsage",
+		"RestoreSnapshot", "RecoverQuorum", "RecoverRootCredentials", "CountRefusedCalls", "SearchEvents", "GetUsage",
 	}
 	for _, op := range slices.Concat(api.Operations(), api.Additions()) {
 		names = append(names, op.Name)
