@@ -101,6 +101,26 @@ func TestStorageQuota(t *testing.T) {
 	l.refused(&SetStorageLimit{"999999999999", 1}, now0, Conflict, "the account does not exist")
 }
 
+// TestStorageAndReplicas: a full account gets no consent to a new replica, but may still become a primary.
+func TestStorageAndReplicas(t *testing.T) {
+	l := newRegion(t)
+	l.ok(new(world).federate("b-1", 1))
+	l.ok(newKey(account1, 1))
+	l.ok(&SetStorageLimit{StorageOfAccounts, 1})
+	l.fill(account1, AccountFull)
+	primary := Consent{Account: account1, ID: keyID(2), Region: "b-1", Call: "call-1", Term: 2}
+	replica := primary
+	replica.Term, replica.New = 0, &NewReplica{Policy: policy1}
+	replica.Spec, replica.Usage, replica.Origin = "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT", "AWS_KMS"
+	l.refused(&PutConsent{Consent: replica}, now0, Full, AccountFull)
+	l.ok(&PutConsent{Consent: primary})
+	for _, body := range []Body{&SyncKeys{}, &SyncIdentities{}, &TendKeys{}, &Rewrap{}, &RotateKey{Type: RotationAutomatic}} {
+		if claimOf(body) != exempt {
+			t.Errorf("%v can be refused by a storage limit", body.Kind())
+		}
+	}
+}
+
 // TestPolicyReserve: policies can grow in an account that is far beyond its quota, but not without end.
 func TestPolicyReserve(t *testing.T) {
 	l := newRegion(t)

@@ -121,6 +121,9 @@ func (h *history) handOut(m *machine, when string) {
 	sign := object{"KeyId": h.signs.id, "Message": historyText, "SigningAlgorithm": h.signs.kind.algorithm}
 	sign["Signature"] = h.ok("Sign", call(n, root, "Sign", sign)).members["Signature"]
 	add("a signature", "SignatureValid", root, "Verify", sign)
+	keyring := h.kms("CreateKey", object{"Policy": keyringPolicy()}).members["KeyMetadata"].(object)["KeyId"]
+	secret := h.ok("CreateSecret", call(n, root, "CreateSecret", object{"KeyId": keyring, "NumberOfBytes": 32})).members["SecretId"]
+	add("a secret", "Value", root, "GetSecretValue", object{"KeyId": keyring, "SecretId": secret})
 	marker := h.ok("ListKeys", call(n, root, "ListKeys", object{"Limit": 1})).members["NextMarker"]
 	add("a marker", "Keys", root, "ListKeys", object{"Limit": 1, "Marker": marker})
 

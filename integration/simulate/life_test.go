@@ -52,6 +52,7 @@ type life struct {
 	users   [people]*user
 	keys    []*key
 	aliases []*alias
+	keyring keyring
 	answers map[string]heard // by request id
 
 	first []func()          // these set facts to their first values
@@ -195,6 +196,9 @@ var steps = []drawn[func(*life, *rand.Rand)]{
 	{"point-alias", 4, (*life).pointAlias},
 	{"move-primary", 1, (*life).movePrimary},
 	{"create-key", 1, (*life).createKey},
+	{"store-secret", 8, (*life).storeSecret},
+	{"read-secret", 20, (*life).readSecret},
+	{"switch-keyring", 2, (*life).switchKeyring},
 }
 
 // anyKey draws a key, more often one that regions share.

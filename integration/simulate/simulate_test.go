@@ -40,14 +40,15 @@ func TestMain(m *testing.M) {
 
 // counts sums up lives.
 type counts struct {
-	seeds, calls, judged, lost, restores, rests, losses, replicas, moves int64
-	faults, jobs                                                         tally
-	virtual, processor                                                   time.Duration
+	seeds, calls, judged, lost, restores, rests, losses, replicas, moves, secrets int64
+	faults, jobs                                                                  tally
+	virtual, processor                                                            time.Duration
 }
 
 func (c *counts) add(w *world, virtual, processor time.Duration) {
 	c.seeds, c.calls, c.judged, c.lost = c.seeds+1, c.calls+w.calls.Load(), c.judged+w.judged.Load(), c.lost+w.lost.Load()
 	c.restores, c.rests, c.losses, c.replicas, c.moves = c.restores+w.restores, c.rests+w.rests, c.losses+w.losses, c.replicas+w.replicas, c.moves+w.moves
+	c.secrets += w.secrets
 	c.faults.addAll(w.faults.of)
 	c.jobs.addAll(w.jobs.of)
 	c.virtual, c.processor = c.virtual+virtual, c.processor+processor
@@ -55,8 +56,8 @@ func (c *counts) add(w *world, virtual, processor time.Duration) {
 
 // String is one line.
 func (c *counts) String() string {
-	return fmt.Sprintf("%d seeds, %.1f years: %d calls, %d judged (%.0f a minute of two processors), %d without an answer; %d faults, %d restores, %d rests, %d regions replaced, %d keys replicated, %d primaries moved; due: %v",
-		c.seeds, c.virtual.Hours()/24/365, c.calls, c.judged, float64(c.judged)/(c.processor.Minutes()/2), c.lost, c.faults.sum(), c.restores, c.rests, c.losses, c.replicas, c.moves, &c.jobs)
+	return fmt.Sprintf("%d seeds, %.1f years: %d calls, %d judged (%.0f a minute of two processors), %d without an answer; %d faults, %d restores, %d rests, %d regions replaced, %d keys replicated, %d primaries moved, %d values of secrets kept; due: %v",
+		c.seeds, c.virtual.Hours()/24/365, c.calls, c.judged, float64(c.judged)/(c.processor.Minutes()/2), c.lost, c.faults.sum(), c.restores, c.rests, c.losses, c.replicas, c.moves, c.secrets, &c.jobs)
 }
 
 // processorTime returns the processor time that this process has used: the machine may be busy with other work.
@@ -153,6 +154,7 @@ func live(t *testing.T, p plan, sum *counts) (anomalies []string) {
 		}
 		for _, l := range w.lives {
 			l.openEverything()
+			l.readEverySecret(r)
 		}
 		w.end()
 		virtual = time.Since(born)

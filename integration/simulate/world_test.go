@@ -30,10 +30,10 @@ type world struct {
 	trace     []string
 	anomalies []string
 
-	judged, calls, lost                      atomic.Int64
-	faults                                   tally // by kind
-	jobs                                     tally // that the regions had scheduled and did, by kind
-	restores, rests, losses, replicas, moves int64
+	judged, calls, lost                               atomic.Int64
+	faults                                            tally // by kind
+	jobs                                              tally // that the regions had scheduled and did, by kind
+	restores, rests, losses, replicas, moves, secrets int64
 }
 
 // tally counts things by their names.

@@ -1,6 +1,8 @@
 package check
 
 import (
+	"slices"
+
 	"github.com/trentkms/trent/integration/chaos/history"
 )
 
@@ -10,10 +12,13 @@ import (
 // Operations that obtain one: any with Out blob (and Out head, the part that must be unique: key, material and nonce). They carry In context and
 // plaintext (none for a data key without plaintext: the first opening reveals it), and their Key is the key. Operations that open one: kinds
 // Decrypt, Verify and VerifyMac with In blob, context and plaintext (for Verify and VerifyMac, the message); Decrypt has Out plaintext. In expect
-// is "refused" where key or context are wrong on purpose; In final marks the operations at the end. Keys of the ledger are never disabled.
+// is "refused" where key or context are wrong on purpose; In final marks the operations at the end. Keys of the ledger are never disabled,
+// except keyrings, which have rules of their own.
 func Ledger(ops []history.Op) []Anomaly {
 	f := &finding{workload: LedgerName}
 	mine := of(LedgerName, ops)
+	f.keyrings(mine)
+	mine = slices.DeleteFunc(mine, func(op history.Op) bool { return op.In["secret"] != "" })
 	made := f.collect(mine)
 	opened := make(map[string]bool)
 	final := false

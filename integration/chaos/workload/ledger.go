@@ -16,11 +16,12 @@ import (
 	"github.com/trentkms/trent/integration/chaos/history"
 )
 
-// ledger remembers every ciphertext, data key, signature and MAC that it was given.
+// ledger remembers every ciphertext, data key, signature and MAC that it was given, and every secret that it has stored.
 type ledger struct {
 	keys  map[types.KeySpec][]string
 	far   string // a key in a custom key store, "" if there is none
 	begun notebook
+	rings keyrings
 
 	mu      sync.Mutex
 	entries []entry
@@ -48,6 +49,9 @@ func (w *ledger) Setup(ctx context.Context, t *Target) error {
 		}
 		w.keys[make.KeySpec] = append(w.keys[make.KeySpec], op.Key)
 	}
+	if !patiently(func() bool { w.rings.lasting, _ = newKeyring(s); return w.rings.lasting != "" }) {
+		return fmt.Errorf("%s: no keyring could be made", w.Name())
+	}
 	store, err := t.customKeyStore(ctx)
 	if err != nil || store == nil {
 		return err
@@ -66,7 +70,7 @@ func (w *ledger) Run(ctx context.Context, client int, rng *rand.Rand, t *Target,
 	for n := 0; ctx.Err() == nil; n++ {
 		var op history.Op
 		old, ok := w.draw(rng)
-		switch weighted(rng, 60, 38, 1) {
+		switch weighted(rng, 60, 38, 1, 25) {
 		case 0:
 			op = w.obtain(s, s.here(), fmt.Sprintf("ledger %d-%d", client, n))
 		case 1:
@@ -82,6 +86,8 @@ func (w *ledger) Run(ctx context.Context, client int, rng *rand.Rand, t *Target,
 				_, err := s.kms(d).RotateKeyOnDemand(ctx, &kms.RotateKeyOnDemandInput{KeyId: &key})
 				return err
 			})
+		case 3:
+			op = w.rings.step(s, fmt.Sprintf("secret %d-%d", client, n))
 		}
 		s.pause(ctx, op)
 	}
@@ -259,13 +265,13 @@ func (w *ledger) Check(_ context.Context, t *Target, ops []history.Op) []check.A
 			work = append(work, func() { w.openWrongly(s, nodes[i%len(nodes)], e) })
 		}
 	}
-	parallel(4, work)
+	parallel(4, append(work, w.rings.finalReads(s, nodes, 1)...))
 	var anomalies []check.Anomaly
 	if t.Restart != nil {
 		if err := t.Restart(); err != nil {
 			anomalies = append(anomalies, check.Anomaly{Workload: w.Name(), Text: fmt.Sprintf("the restart of all nodes: %v", err)})
 		}
-		work = nil
+		work = w.rings.finalReads(s, nodes, 1+len(w.rings.stored)/300)
 		for i := 0; i < len(w.entries); i += stride {
 			for _, d := range nodes {
 				work = append(work, func() { s.insist(func() history.Op { return w.open(s, d, w.entries[i], mark) }) })
