@@ -69,6 +69,7 @@ var order = []struct {
 	{"internal/pipeline", []string{"internal/fair", "internal/usage", "api/audit", "api/facts", "api/throttle", "region", "cluster", "fsm"}, "the steps of a request know no protocol"},
 	{"internal/secrets", []string{"internal/pipeline", "api/audit", "region", "fsm"}, "secrets are the same in every protocol"},
 	{"api", []string{"internal/secrets", "internal/usage", "internal/authn", "internal/pipeline", "internal/operator", "region", "cluster", "fsm", "hsm"}, "the edge stands on the region"},
+	{"internal/shares", []string{"hsm/recovery", "region/membership", "cluster/durable", "internal/terminal"}, "a ceremony is held offline, and knows no node"},
 	{"internal/seal", []string{"hsm/soft"}, "a seal keeps a PIN, and knows no node"},
 	{"internal/continuous", []string{"region", "cluster", "fsm"}, "shipping and replaying segments needs no server"},
 	{"internal/node", []string{"internal/cache", "internal/fair", "internal/memory", "internal/pipeline", "internal/auditsearch", "internal/usage", "internal/continuous", "internal/seal", "internal/operator", "internal/errkind", "cmd/trent/config", "cmd/trent/devtls", "cmd/trent/exit", "cmd/trent/textfile", "api", "region", "cluster", "fsm", "hsm"}, "the server puts all parts together, and knows no command"},

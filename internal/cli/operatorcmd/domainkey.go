@@ -1,12 +1,14 @@
 package operatorcmd
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -21,13 +23,14 @@ import (
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/shares"
 	"github.com/trentkms/trent/region/membership"
 )
 
 // deadBackups says what destroying domain keys means. It is printed before that is done.
-const deadBackups = "Destroying the older versions of the domain key cannot be undone: no snapshot taken before the end of the rotation can be\n" +
-	"restored any more, session tokens and import tokens issued earlier are refused, and recovery keys registered earlier become\n" +
-	"useless. Take a new snapshot when the rotation is done, and keep the old recovery keys until the new one has verified it."
+const deadBackups = "Destroying the older versions of the domain key cannot be undone: no HSM of the region opens a snapshot taken before the end\n" +
+	"of the rotation, session tokens and import tokens issued earlier are refused, and recovery keys registered earlier open\n" +
+	"no later snapshot. Take a new snapshot when the rotation is done, and keep the old recovery keys until the new one has verified it."
 
 func rotateCommand() *cobra.Command {
 	var f admin.Flags
@@ -55,7 +58,7 @@ func rotateCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().BoolVar(&in.DestroyOld, "destroy-old", false, "destroy the older versions afterwards; older snapshots then become useless")
+	cmd.Flags().BoolVar(&in.DestroyOld, "destroy-old", false, "destroy the older versions afterwards; the HSMs then open no older snapshot")
 	cmd.Flags().StringVar(&recoveryFile, "recovery-key", "", "public half of a recovery key to register with the new version; with --destroy-old it replaces those registered")
 	cmd.Flags().BoolVar(&in.DryRun, "dry-run", false, "say what would be done and do nothing")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm --destroy-old")
@@ -94,7 +97,7 @@ func destroyedWord(p *membership.RotationPlan) string {
 	if !p.DestroyOld {
 		return ""
 	}
-	return ", older versions destroyed. Take a new snapshot now: no older one can be restored any more"
+	return ", older versions destroyed. Take a new snapshot now: no HSM of the region opens an older one any more"
 }
 
 // rotationPoll is how often a waiting command asks for the progress of the rotation.
@@ -167,7 +170,8 @@ func listed[T any](all []T) string {
 
 func recoveryKeyCommand() *cobra.Command {
 	return cli.Group("recovery-key", "Offline keys that open a snapshot when every HSM of the region is lost",
-		recoveryGenerateCommand(), recoveryRegisterCommand(), recoveryListCommand(), recoveryRemoveCommand())
+		recoveryGenerateCommand(), ceremonyCommand(), recoveryRegisterCommand(), recoveryListCommand(), verifyShareCommand(), rehearseCommand(),
+		replaceRecoveryCommand(), recoveryRemoveCommand())
 }
 
 // recoveryMade is the output of recovery-key generate.
@@ -264,12 +268,20 @@ func makeRecoveryKey(path string, passphrase []byte) (made recoveryMade, err err
 	return made, nil
 }
 
+// readPublic reads the public half of a recovery key from its file, or from a ceremony's directory.
 func readPublic(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		path = filepath.Join(path, shares.PublicFile)
+	}
 	b, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	return recovery.ParsePublic(b)
+	spki, err := recovery.ParsePublic(b)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w; give the FILE.pub of 'recovery-key generate', or the directory or %s of a ceremony", path, err, shares.PublicFile)
+	}
+	return spki, nil
 }
 
 // readRecoveryKey opens the file of a recovery key. It returns nil without a path.
@@ -277,12 +289,15 @@ func readRecoveryKey(path, passphrase string, stdin io.Reader) (*recovery.Key, e
 	if path == "" {
 		return nil, nil
 	}
-	secret, err := readPassphrase(passphrase, stdin)
-	if err != nil {
-		return nil, exit.Usage(err)
+	file, err := os.ReadFile(path)
+	if err == nil && bytes.Contains(file, []byte("BEGIN AGE ENCRYPTED FILE")) {
+		return nil, exit.Usage(fmt.Errorf("%s is encrypted with age: if it is a custodian's share, give it with --share", path))
+	}
+	secret, unread := readPassphrase(passphrase, stdin)
+	if unread != nil {
+		return nil, exit.Usage(unread)
 	}
 	defer clear(secret)
-	file, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}

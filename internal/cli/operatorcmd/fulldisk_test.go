@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"filippo.io/age"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/trentkms/trent/cmd/trent/config"
@@ -111,13 +112,18 @@ func TestFailedCommandsLeaveNoFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	passphrase := writeText(t, filepath.Join(t.TempDir(), "passphrase"), "a passphrase that is long enough")
+	custodian := func(name string) string {
+		return "--custodian=" + name + "=" + testutil.Must(age.GenerateX25519Identity())(t).Recipient().String()
+	}
 	commands := map[string][]string{
+		"ceremony":     {"recovery-key", "ceremony", "--threshold=2", custodian("ann"), custodian("bob")},
 		"snapshot":     {"snapshot", "save", "--socket", s.File.AdminSocket},
 		"debug bundle": {"debug", "bundle", "--socket", s.File.AdminSocket},
 		"recovery key": {"recovery-key", "generate", "--passphrase-file", passphrase},
 	}
 	if testing.Short() {
 		delete(commands, "recovery key") // draws two large RSA keys
+		delete(commands, "ceremony")
 	}
 	for name, args := range commands {
 		t.Run(name, func(t *testing.T) {

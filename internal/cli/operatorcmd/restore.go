@@ -27,6 +27,7 @@ func snapshotRestoreCommand() *cobra.Command {
 		r                          restore.Options
 		path, until                string
 		recoveryFiles, passphrases []string
+		custodians                 shareFlags
 		form                       cli.Format
 	)
 	cmd := &cobra.Command{
@@ -56,7 +57,7 @@ func snapshotRestoreCommand() *cobra.Command {
 					return exit.Usage(fmt.Errorf("--until is %q; it is a time with its zone, like 2026-03-01T14:05:00Z", until))
 				}
 			}
-			r.RecoveryKeys = func() ([]*recovery.Key, error) { return readRecoveryKeys(recoveryFiles, passphrases, cmd.InOrStdin()) }
+			r.RecoveryKeys = func() ([]*recovery.Key, error) { return custodians.keysAnd(cmd, recoveryFiles, passphrases) }
 			report, err := r.Run(cmd.Context(), cfg)
 			switch {
 			case err == nil:
@@ -81,6 +82,7 @@ func snapshotRestoreCommand() *cobra.Command {
 	flags.StringArrayVar(&recoveryFiles, "recovery-key", nil, "recovery key by which the HSM takes the domain key in; can be given more than once")
 	flags.StringArrayVar(&passphrases, "passphrase-file", nil, "file with the recovery key's passphrase, - for standard input; one for all keys, or one for each")
 	newCAFlag(cmd, &r.NewCA)
+	custodians.add(cmd)
 	cli.FormatFlag(cmd, &form)
 	return cmd
 }

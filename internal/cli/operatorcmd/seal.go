@@ -94,6 +94,7 @@ func changeSeal(cmd *cobra.Command, f *admin.Flags, oldPIN, oldConfig string) (*
 
 func sealRecoverCommand() *cobra.Command {
 	var path, keyFile, passphrase string
+	var custodians shareFlags
 	var form cli.Format
 	cmd := &cobra.Command{
 		Use: "recover", Short: "Give a node whose PIN or seal is lost a new token, with the recovery key", Args: cli.Arguments(cobra.NoArgs),
@@ -108,12 +109,12 @@ func sealRecoverCommand() *cobra.Command {
 			if err := cli.ProtectProcess(); err != nil {
 				return err
 			}
-			key, err := readRecoveryKey(keyFile, passphrase, cmd.InOrStdin())
+			key, err := custodians.keyOr(cmd, keyFile, passphrase)
 			if err != nil {
 				return err
 			}
 			if key == nil {
-				return exit.Usage(errors.New("give the recovery key with --recovery-key"))
+				return exit.Usage(errNoRecoveryKey)
 			}
 			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
 			kept, err := setup.RecoverSeal(cmd.Context(), cfg, key)
@@ -130,6 +131,7 @@ func sealRecoverCommand() *cobra.Command {
 	cmd.Flags().StringVar(&path, "config", "", config.Usage)
 	cmd.Flags().StringVar(&keyFile, "recovery-key", "", "a recovery key of the region")
 	passphraseFlag(cmd, &passphrase)
+	custodians.add(cmd)
 	cli.FormatFlag(cmd, &form)
 	return cmd
 }

@@ -83,12 +83,14 @@ func saveSnapshot(ctx context.Context, f *admin.Flags, path string) error {
 type snapshotSource struct {
 	admin.Flags
 	recoveryFile, passphrase string
+	shares                   shareFlags
 	digestOnly               bool
 }
 
 func (s *snapshotSource) keyFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.recoveryFile, "recovery-key", "", "open it with this recovery key instead of an HSM")
 	passphraseFlag(cmd, &s.passphrase)
+	s.shares.add(cmd)
 }
 
 // report reads and checks a whole file.
@@ -96,7 +98,7 @@ func (s *snapshotSource) report(cmd *cobra.Command, path string) (*restore.Snaps
 	if s.digestOnly {
 		return restore.CheckDigest(path)
 	}
-	key, err := readRecoveryKey(s.recoveryFile, s.passphrase, cmd.InOrStdin())
+	key, err := s.shares.keyOr(cmd, s.recoveryFile, s.passphrase)
 	if err != nil {
 		return nil, err
 	}
