@@ -82,16 +82,16 @@ func (p *tokenPool) open(t *testing.T) hsm.Module {
 		cfg.AllowHostUnwrap, cfg.AllowOAEPSHA1Transport = p.allow.AllowHostUnwrap, p.allow.AllowOAEPSHA1Transport
 	}
 	t.Cleanup(func() { // runs once the module is closed
-		p.clean(t, cfg)
+		destroySecrets(t, p.r.openFor(t, cfg))
 		p.free = append(p.free, cfg)
 	})
 	return p.r.openFor(t, cfg)
 }
 
-// clean destroys everything that the suite left on the token except transport keys.
-func (p *tokenPool) clean(t *testing.T, cfg Config) {
+// destroySecrets destroys everything that the suite left on the token except transport keys, and
+// closes the module.
+func destroySecrets(t *testing.T, m *Module) {
 	t.Helper()
-	m := p.r.openFor(t, cfg)
 	defer m.Close()
 	_, err := do(context.Background(), m, func(l *lease) (struct{}, error) {
 		found, err := l.find(attrs{}.with(pkcs11.CKA_TOKEN, true).with(pkcs11.CKA_CLASS, pkcs11.CKO_SECRET_KEY))

@@ -136,7 +136,14 @@ func (l *lease) exportable(mat hsm.Material, s *scratch) (pkcs11.ObjectHandle, e
 	if err != nil {
 		return 0, err
 	}
-	o, err := l.unwrap(l.session, l.m.keyWrap(), d.wrap, kwp, forms[mat.Type].keyAttrs(false, true, l.m.granted(mat.Type, mat.Usage)...))
+	f := forms[mat.Type]
+	var public *publicKey
+	if f.kind == kindEC {
+		if public, err = parseSPKI(mat.Type, mat.Public); err != nil {
+			return 0, fmt.Errorf("pkcs11: stored public key: %w", err)
+		}
+	}
+	o, err := l.unwrap(l.session, l.m.keyWrap(), d.wrap, kwp, l.m.withPoint(f.keyAttrs(false, true, l.m.granted(mat.Type, mat.Usage)...), public))
 	if err == nil {
 		s.keep(o)
 	}

@@ -95,6 +95,11 @@ func (j *importing) run(encrypted []byte) (pkcs11.ObjectHandle, *publicKey, erro
 	}
 	j.keep(o)
 	public, err := j.check(o, len(rest))
+	if err == nil && j.m.needsPoint(public) { // it is known only now
+		if o, err = j.unwrapInToken(block, rest, j.m.withPoint(j.template(), public)); err == nil {
+			j.keep(o)
+		}
+	}
 	return o, public, err
 }
 

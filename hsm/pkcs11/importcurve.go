@@ -105,7 +105,7 @@ func (j *importing) createFrom(material []byte) (pkcs11.ObjectHandle, *publicKey
 	if err != nil {
 		return 0, nil, err
 	}
-	o, err := j.create(j.session, template.with(pkcs11.CKA_EC_PARAMS, j.m.ecParams(f)).with(pkcs11.CKA_VALUE, k.Secret))
+	o, err := j.create(j.session, j.m.withPoint(template, public).with(pkcs11.CKA_EC_PARAMS, j.m.ecParams(f)).with(pkcs11.CKA_VALUE, k.Secret))
 	if err == nil {
 		j.keep(o)
 	}

@@ -58,7 +58,7 @@ func (l *lease) verify(m []*pkcs11.Mechanism, key pkcs11.ObjectHandle, in, sig [
 		return false, l.spoil("C_VerifyInit", err)
 	}
 	err := l.ck.Verify(l.session, in, sig)
-	if isCode(err, pkcs11.CKR_SIGNATURE_INVALID, pkcs11.CKR_SIGNATURE_LEN_RANGE) {
+	if l.m.wrongSignature(err) {
 		return false, nil
 	}
 	return err == nil, l.spoil("C_Verify", err)
@@ -216,7 +216,7 @@ func (l *lease) unwrap(s pkcs11.SessionHandle, m []*pkcs11.Mechanism, key pkcs11
 		return 0, fmt.Errorf("C_UnwrapKey: %w", pkcs11.Error(pkcs11.CKR_WRAPPED_KEY_LEN_RANGE))
 	}
 	err = l.m.lib.exclusively(func() error {
-		o, err = l.ck.UnwrapKey(s, m, key, wrapped, l.m.spoken(template))
+		o, err = l.ck.UnwrapKey(s, m, key, wrapped, l.m.spoken(l.m.withAnyPoint(template)))
 		return err
 	})
 	return o, l.made(s, "C_UnwrapKey", err)

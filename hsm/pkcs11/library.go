@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"strings"
 	"sync"
 	"time"
-	"unsafe"
 
 	"github.com/miekg/pkcs11"
 
@@ -67,23 +65,7 @@ func loadWith(path, parameters string, log *slog.Logger) (*Library, error) {
 	if ctx == nil {
 		return nil, fmt.Errorf("pkcs11: cannot load %s: is it there, readable, and a PKCS #11 library for this platform?", path)
 	}
-	if parameters != "" {
-		return newLibrary(path, withParameters{ctx, append([]byte(parameters), 0)}, log)
-	}
-	return newLibrary(path, ctx, log)
-}
-
-// withParameters passes a C string to C_Initialize where PKCS #11 has pReserved, as NSS wants it.
-type withParameters struct {
-	*pkcs11.Ctx
-	text []byte
-}
-
-func (w withParameters) Initialize(...pkcs11.InitializeOption) error {
-	var pin runtime.Pinner
-	defer pin.Unpin()
-	pin.Pin(&w.text[0])
-	return w.Ctx.Initialize(pkcs11.InitializeWithReserved(unsafe.Pointer(&w.text[0]))) //nolint:gosec // the binding takes a pointer
+	return newLibrary(path, &binding{Ctx: ctx, path: path, parameters: parameters}, log)
 }
 
 func newLibrary(path string, ck cryptoki, log *slog.Logger) (*Library, error) {

@@ -141,17 +141,17 @@ func (m *Module) Rewrap(ctx context.Context, mat hsm.Material, to hsm.DomainID) 
 		s := l.scratch()
 		defer s.drop()
 		f := forms[mat.Type]
-		o, err := l.unwrap(l.session, m.keyWrap(), d.wrap, kwp, f.keyAttrs(false, true, m.granted(mat.Type, mat.Usage)...))
-		if err != nil {
-			return hsm.Wrapped{}, err
-		}
-		s.keep(o)
 		var public *publicKey
 		if f.kind != kindSecret {
 			if public, err = parseSPKI(mat.Type, mat.Public); err != nil {
 				return hsm.Wrapped{}, fmt.Errorf("pkcs11: stored public key: %w", err)
 			}
 		}
+		o, err := l.unwrap(l.session, m.keyWrap(), d.wrap, kwp, m.withPoint(f.keyAttrs(false, true, m.granted(mat.Type, mat.Usage)...), public))
+		if err != nil {
+			return hsm.Wrapped{}, err
+		}
+		s.keep(o)
 		return l.seal(target, o, mat.Type, mat.Usage, mat.Binding, public)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -86,15 +87,7 @@ func (m *Module) firstConnection() error {
 	if err := m.lib.exclusively(func() error { return m.connect(m.lib.generation()) }); err != nil {
 		return err
 	}
-	m.info = hsm.Info{
-		Kind:         "pkcs11",
-		Manufacturer: m.token.ManufacturerID,
-		Model:        m.token.Model,
-		Serial:       m.token.SerialNumber,
-		Firmware:     fmt.Sprintf("%d.%d", m.token.FirmwareVersion.Major, m.token.FirmwareVersion.Minor),
-		Label:        m.token.Label,
-		FIPS:         "unknown", // PKCS #11 does not tell
-	}
+	m.info = infoOf(m.token)
 	m.checkSessions()
 	m.lib.mu.Lock()
 	late := m.lib.status == closed || m.closed.Load()
@@ -106,6 +99,18 @@ func (m *Module) firstConnection() error {
 		return errors.Join(hsm.ErrClosed, m.ck.CloseSession(m.conn.Swap(nil).anchor))
 	}
 	return nil
+}
+
+func infoOf(token pkcs11.TokenInfo) hsm.Info {
+	return hsm.Info{
+		Kind:         "pkcs11",
+		Manufacturer: token.ManufacturerID,
+		Model:        strings.TrimRight(token.Model, "\x00"), // as tpm2-pkcs11 pads it
+		Serial:       token.SerialNumber,
+		Firmware:     fmt.Sprintf("%d.%d", token.FirmwareVersion.Major, token.FirmwareVersion.Minor),
+		Label:        token.Label,
+		FIPS:         "unknown", // PKCS #11 does not tell
+	}
 }
 
 // checkSessions warns if the token allows fewer sessions than the pool.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,6 +67,10 @@ func TestOpenCryptokiIsRefused(t *testing.T) {
 	_, err = lib.Open(Config{TokenLabel: "trent", PIN: fixedPIN(pin)})
 	if !errors.Is(err, hsm.ErrUnsupported) || !strings.Contains(err.Error(), "no AES key wrap with padding (RFC 5649)") {
 		t.Errorf("refused with %v", err)
+	}
+	found := surveyed(t, lib, Config{TokenLabel: "trent", PIN: fixedPIN(pin)})
+	if !slices.Contains(found.Required, "AES key wrap with padding (RFC 5649)") || !found.CanSeal {
+		t.Errorf("Survey() = %+v, want a seal that lacks AES key wrap", found)
 	}
 }
 

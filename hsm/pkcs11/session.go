@@ -2,7 +2,6 @@ package pkcs11
 
 import (
 	"crypto"
-	"crypto/rand"
 	"crypto/rsa"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ type Session struct {
 	lib    *Library
 	slot   uint
 	handle pkcs11.SessionHandle
+	token  pkcs11.TokenInfo
 }
 
 // Login loads the library and logs in to the token, with the same care for its PIN as Open.
@@ -30,15 +30,14 @@ func Login(cfg Config) (_ *Session, err error) {
 		return nil, err
 	}
 	m := &Module{cfg: cfg, lib: s.lib, ck: s.lib.ck, log: cfg.Logger}
-	var token pkcs11.TokenInfo
-	if s.slot, token, err = m.findToken(); err == nil {
+	if s.slot, s.token, err = m.findToken(); err == nil {
 		s.handle, err = m.ck.OpenSession(s.slot, pkcs11.CKF_SERIAL_SESSION)
 		err = failed("C_OpenSession", err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.lib.Close())
 	}
-	if err := m.login(s.handle, token); err != nil {
+	if err := m.login(s.handle, s.token); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -81,17 +80,18 @@ func (s *Session) GenerateRSAKey(label string) error {
 	if err != nil {
 		return failed("C_OpenSession", err)
 	}
-	id := make([]byte, pairIDSize)
-	_, _ = rand.Read(id) // never fails
-	both := attrs{}.with(pkcs11.CKA_TOKEN, true).with(pkcs11.CKA_LABEL, label).with(pkcs11.CKA_ID, id)
-	private := both.flags(true, pkcs11.CKA_PRIVATE, pkcs11.CKA_SENSITIVE, pkcs11.CKA_DECRYPT).flags(false, pkcs11.CKA_EXTRACTABLE)
-	for _, bits := range []int{3072, 2048} {
-		public := both.with(pkcs11.CKA_ENCRYPT, true).with(pkcs11.CKA_MODULUS_BITS, bits).with(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1})
-		if _, _, err = s.lib.ck.GenerateKeyPair(writing, mech(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN, nil), public, private); err == nil {
-			break
-		}
+	if _, _, err = s.generateRSA(writing, label, true, 3072); err != nil {
+		_, _, err = s.generateRSA(writing, label, true, 2048)
 	}
-	return errors.Join(failed("C_GenerateKeyPair", err), failed("C_CloseSession", s.lib.ck.CloseSession(writing)))
+	return errors.Join(err, failed("C_CloseSession", s.lib.ck.CloseSession(writing)))
+}
+
+func (s *Session) generateRSA(in pkcs11.SessionHandle, label string, onToken bool, bits int) (public, private pkcs11.ObjectHandle, err error) {
+	both := attrs{}.with(pkcs11.CKA_TOKEN, onToken).with(pkcs11.CKA_LABEL, label).with(pkcs11.CKA_ID, randomBytes(pairIDSize))
+	public, private, err = s.lib.ck.GenerateKeyPair(in, mech(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN, nil),
+		both.with(pkcs11.CKA_ENCRYPT, true).with(pkcs11.CKA_MODULUS_BITS, bits).with(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
+		both.flags(true, pkcs11.CKA_PRIVATE, pkcs11.CKA_SENSITIVE, pkcs11.CKA_DECRYPT).flags(false, pkcs11.CKA_EXTRACTABLE))
+	return public, private, failed("C_GenerateKeyPair", err)
 }
 
 // find returns up to two objects.

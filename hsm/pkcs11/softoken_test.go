@@ -1,7 +1,10 @@
 package pkcs11
 
 import (
-	"errors"
+	"bytes"
+	"crypto/aes"
+	"crypto/fips140"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -11,6 +14,7 @@ import (
 
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest"
+	"github.com/trentkms/trent/hsm/kwp"
 	"github.com/trentkms/trent/internal/testutil"
 )
 
@@ -32,14 +36,17 @@ func softoken(t *testing.T) string {
 	return ""
 }
 
-// newSoftoken loads the module on an empty database and returns the configuration for it.
-func newSoftoken(t *testing.T, module string) (*Library, Config) {
-	t.Helper()
-	ctx := pkcs11.New(module)
-	if ctx == nil {
-		t.Fatalf("cannot load %s", module)
+// TestSoftokenConformance runs the whole suite on NSS, with a database for each token.
+func TestSoftokenConformance(t *testing.T) {
+	if fips140.Enforced() {
+		t.Skip("the suite uses SHA-1")
 	}
-	lib, err := newLibrary(module, withParameters{ctx, []byte("configdir='sql:" + t.TempDir() + "'\x00")}, nil)
+	slots := []uint{4, 5, 6, 7} // NSS keeps the lower numbers for itself
+	var tokens []string
+	for _, slot := range slots {
+		tokens = append(tokens, fmt.Sprintf("0x%x=[configdir='sql:%s' tokenDescription='token%d']", slot, t.TempDir(), slot))
+	}
+	lib, err := loadWith(softoken(t), "tokens=<"+strings.Join(tokens, " ")+">", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,42 +55,90 @@ func newSoftoken(t *testing.T, module string) (*Library, Config) {
 			t.Error(err)
 		}
 	})
-	slot := uint(2) // the one that stores keys
-	initPIN(t, ctx, slot, "", testPIN)
-	return lib, Config{Slot: &slot, PIN: fixedPIN(testPIN), PoolSize: 8, CallTimeout: 30 * time.Second}
-}
-
-// TestSoftokenIsRefused: softoken 3.87 reports too short a length for AES key wrap with padding, and then refuses that length itself.
-func TestSoftokenIsRefused(t *testing.T) {
-	lib, cfg := newSoftoken(t, softoken(t))
-	m, err := lib.Open(cfg)
-	if err == nil {
-		m.Close()
-		t.Skip("this softoken wraps keys: put it into the table of docs/hsm.md")
+	for _, slot := range slots {
+		initPIN(t, lib.ck.(*binding).Ctx, slot, "", testPIN)
 	}
-	if !errors.Is(err, hsm.ErrUnsupported) || !strings.Contains(err.Error(), "CKR_BUFFER_TOO_SMALL") {
-		t.Errorf("refused with %v", err)
-	}
-}
-
-// TestSoftokenBehindShim runs the suite on softoken behind a module that reports lengths with room to spare.
-func TestSoftokenBehindShim(t *testing.T) {
-	lib, cfg := newSoftoken(t, vendorModuleOf(t, softoken(t), "ROOMY"))
-	open := func(t *testing.T) hsm.Module {
-		m, err := lib.Open(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
+	openAs := func(t *testing.T, cfg Config) *Module {
+		m := testutil.Must(lib.openModule(cfg))(t)
 		t.Cleanup(func() { _ = m.Close() })
 		return m
+	}
+	open := func(t *testing.T) hsm.Module {
+		if len(slots) == 0 {
+			t.Fatal("the suite opens more tokens at once than this test has made")
+		}
+		slot := slots[0]
+		slots = slots[1:]
+		cfg := Config{Slot: &slot, PIN: fixedPIN(testPIN), CallTimeout: time.Minute}
+		t.Cleanup(func() { // runs once the module is closed
+			destroySecrets(t, testutil.Must(lib.openModule(cfg))(t))
+			slots = append([]uint{slot}, slots...)
+		})
+		return openAs(t, cfg)
 	}
 	reopen := func(t *testing.T, m hsm.Module) hsm.Module {
 		if err := m.Close(); err != nil {
 			t.Fatal(err)
 		}
-		return open(t)
+		return openAs(t, m.(*Module).cfg)
 	}
-	hsmtest.RunOnly(t, open, hsmtest.Options{Reopen: reopen, Shared: true, Slow: true, CoarseImport: true},
-		"Capabilities", "Domains", "DomainsDurable", "Transport", "Marks", "BlobFormat", "Generate", "Rewrap", "Export", "DeriveKey", "Sign",
-		"Encrypt", "Import", "ImportRefusals")
+	t.Run("Keys", func(t *testing.T) {
+		caps := open(t).Capabilities()
+		for _, what := range caps.Missing {
+			if !strings.HasPrefix(what, "secp256k1") && !strings.HasPrefix(what, "Ed25519") && !strings.HasPrefix(what, "ML-DSA") {
+				t.Errorf("missing: %s; want only secp256k1, Ed25519 and ML-DSA", what)
+			}
+		}
+		for _, use := range []hsm.KeyUse{
+			{Type: hsm.Symmetric, Usage: hsm.UseDerive}, {Type: hsm.HMAC256, Usage: hsm.UseMAC}, {Type: hsm.RSA2048, Usage: hsm.UseSign},
+			{Type: hsm.P256, Usage: hsm.UseSign}, {Type: hsm.P521, Usage: hsm.UseSign}, {Type: hsm.P384, Usage: hsm.UseAgree},
+		} {
+			if !caps.Can(use.Type, use.Usage) {
+				t.Errorf("Can(%v, %v) = false, want true: the suite tests only what is claimed", use.Type, use.Usage)
+			}
+		}
+	})
+	t.Run("PublicPoint", func(t *testing.T) { keepsPublicPoint(t, open(t)) })
+	hsmtest.Run(t, open, hsmtest.Options{Reopen: reopen, Slow: !thorough, CoarseImport: true})
+}
+
+// keepsPublicPoint looks into a curve key after each operation that wraps it anew. NSS computes with
+// a key whose public point is wrong, but other modules refuse it.
+func keepsPublicPoint(t *testing.T, module hsm.Module) {
+	m, ctx, known := module.(*Module), t.Context(), randomBytes(32)
+	if err := m.CreateDomain(ctx, "domain"); err != nil {
+		t.Fatal(err)
+	}
+	material := func(kt hsm.KeyType, u hsm.Usage, w hsm.Wrapped) hsm.Material {
+		return hsm.Material{Domain: "domain", Type: kt, Usage: u, Wrapped: w}
+	}
+	key := material(hsm.P256, hsm.UseSign, testutil.Must(m.Generate(ctx, "domain", hsm.P256, hsm.UseSign, nil))(t))
+	point := testutil.Must(parseSPKI(hsm.P256, key.Public))(t).point
+	var domain domainKeys
+	// For this connection, the domain key "known" has a wrapping half that the test knows.
+	exported := testutil.Must(do(ctx, m, func(l *lease) ([]byte, error) {
+		s := l.scratch()
+		defer s.drop()
+		o := testutil.Must(l.exportable(key, s))(t)
+		domain = testutil.Must(l.domain("domain"))(t)
+		domain.wrap = testutil.Must(l.create(l.conn.anchor, aesForm.keyAttrs(false, false, pkcs11.CKA_WRAP, pkcs11.CKA_UNWRAP).with(pkcs11.CKA_VALUE, known)))(t)
+		l.conn.domains["known"] = domain
+		return l.wrap(m.keyWrap(), domain.wrap, o)
+	}))(t)
+	check := func(after string, wrapped []byte) {
+		inside := testutil.Must(kwp.Unwrap(testutil.Must(aes.NewCipher(known))(t), wrapped))(t)
+		if !bytes.Contains(inside, point) {
+			t.Errorf("after %s the private key lacks its public point", after)
+		}
+	}
+	stored := func(w hsm.Wrapped) []byte {
+		mat := material(hsm.P256, hsm.UseSign, w)
+		mat.Domain = "known"
+		return testutil.Must(do(ctx, m, func(l *lease) ([]byte, error) { return hsm.OpenWrapped(mat, l.prf(domain.auth)) }))(t)
+	}
+	check("an export", exported)
+	check("Rewrap", stored(testutil.Must(m.Rewrap(ctx, key, "known"))(t)))
+	wrapping := material(hsm.RSA3072, hsm.UseUnwrap, testutil.Must(m.Generate(ctx, "domain", hsm.RSA3072, hsm.UseUnwrap, nil))(t))
+	sent := testutil.Must(m.Export(ctx, key, hsm.TransportKey{SPKI: wrapping.Public, Mechanism: hsm.WrapRSAAESKWSHA256}))(t)
+	check("Import", stored(testutil.Must(m.Import(ctx, testutil.Must(m.Load(ctx, wrapping))(t), hsm.WrapRSAAESKWSHA256, sent, "known", hsm.P256, hsm.UseSign, nil))(t)))
 }

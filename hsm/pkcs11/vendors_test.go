@@ -10,23 +10,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/miekg/pkcs11"
+
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 // vendorModule builds a module in front of SoftHSM2 that adds and refuses what other modules do (testdata/vendor.c).
 func vendorModule(t *testing.T, defines ...string) string {
-	t.Helper()
-	return vendorModuleOf(t, softHSM(t), defines...)
-}
-
-func vendorModuleOf(t *testing.T, real string, defines ...string) string {
 	t.Helper()
 	headers, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/miekg/pkcs11").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "vendor.so")
-	args := []string{"-shared", "-fPIC", "-I", strings.TrimSpace(string(headers)), fmt.Sprintf("-DREAL=%q", real), "-o", path, "testdata/vendor.c", "-ldl"}
+	args := []string{"-shared", "-fPIC", "-I", strings.TrimSpace(string(headers)), fmt.Sprintf("-DREAL=%q", softHSM(t)), "-o", path, "testdata/vendor.c", "-ldl"}
 	for _, d := range defines {
 		args = append(args, "-D"+d)
 	}
@@ -77,8 +75,29 @@ func TestAgreementBehindKDF(t *testing.T) {
 // TestNoSessionObjects: a token like YubiHSM 2, which has none, is refused with the reason and left as it was.
 func TestNoSessionObjects(t *testing.T) {
 	r := newRigOf(t, vendorModule(t, "TOKEN_ONLY"), func(ck cryptoki) cryptoki { return ck })
-	_, err := r.lib.Open(r.newToken())
+	cfg := r.newToken()
+	_, err := r.lib.Open(cfg)
 	if !errors.Is(err, hsm.ErrUnsupported) || !strings.Contains(err.Error(), "the token has no session objects") {
 		t.Errorf("opened with %v", err)
 	}
+	if found := surveyed(t, r.lib, cfg); !slices.Equal(found.Required, []string{"session objects"}) || !found.CanSeal {
+		t.Errorf("Survey() = %+v, want a seal that lacks session objects only", found)
+	}
+}
+
+// surveyed closes the library, and surveys the token, which must be left without the trial's key.
+func surveyed(t *testing.T, lib *Library, cfg Config) *Survey {
+	t.Helper()
+	if err := lib.Close(); err != nil {
+		t.Fatal(err)
+	}
+	cfg.Module = lib.path
+	s := testutil.Must(Login(cfg))(t)
+	defer func() { _ = s.Close() }()
+	found := testutil.Must(s.Survey())(t)
+	t.Logf("%+v", found)
+	if left, err := s.find(attrs{}.with(pkcs11.CKA_LABEL, surveyLabel)); len(left) > 0 || err != nil {
+		t.Errorf("Survey left %d objects on the token (%v), want none", len(left), err)
+	}
+	return found
 }

@@ -47,6 +47,19 @@ func OpenHSM(cfg *config.File, create bool, log *slog.Logger) (hsm.Module, error
 	return m, nil
 }
 
+// UnfitToken describes a PKCS#11 token that cannot run a node.
+type UnfitToken struct {
+	hsm.Info
+	// Refusal is the error with which a node refuses it.
+	Refusal string `json:"refusal"`
+	// Required is what it lacks for any node, Missing what it lacks for some keys or operations.
+	Required []string `json:"required"`
+	Missing  []string `json:"missing"`
+	// CanSeal says that it has decrypted as a seal must. Seal gives the details.
+	CanSeal bool   `json:"canSeal"`
+	Seal    string `json:"seal"`
+}
+
 // pinPath returns the path of a PIN file, which may be one of systemd's credentials.
 func pinPath(c config.HSM) (string, error) {
 	name, ok := strings.CutPrefix(c.PINFile, config.CredentialsPrefix)

@@ -43,9 +43,9 @@ func SealOf(cfg *config.File, cautious bool, log *slog.Logger) seal.Seal {
 	case s.Kind == "command":
 		return seal.Command{Args: s.Command, Timeout: s.Limit}
 	}
-	token := config.HSM{Module: s.Module, Token: s.Token, Serial: s.Serial, PINFile: s.PINFile}
+	token := config.HSM{Module: s.Module, Parameters: s.Parameters, Token: s.Token, Serial: s.Serial, PINFile: s.PINFile}
 	return seal.Token{Key: s.Key, ReadOnly: cautious, Timeout: s.Limit, Login: func() (seal.Session, error) {
-		return login(cfg.DataDir, token, s.Parameters, cautious, log)
+		return login(cfg.DataDir, token, cautious, log)
 	}}
 }
 
@@ -86,7 +86,7 @@ func CheckHSM(ctx context.Context, cfg *config.File, log *slog.Logger) error {
 	}
 	done := make(chan error, 1)
 	go func() { // the library may hang
-		s, err := login(cfg.DataDir, cfg.HSM, "", true, log)
+		s, err := login(cfg.DataDir, cfg.HSM, true, log)
 		if err == nil {
 			err = s.Close()
 		}

@@ -25,9 +25,9 @@ func openToken(cfg *config.File, log *slog.Logger) (hsm.Module, error) {
 }
 
 // login logs in to a token without trying what it can do.
-func login(dataDir string, h config.HSM, parameters string, cautious bool, log *slog.Logger) (seal.Session, error) {
+func login(dataDir string, h config.HSM, cautious bool, log *slog.Logger) (seal.Session, error) {
 	s, err := presentPIN(dataDir, h, log, func(c pkcs11.Config) (*pkcs11.Session, error) {
-		c.Parameters, c.Cautious = parameters, cautious
+		c.Cautious = cautious
 		return pkcs11.Login(c)
 	})
 	if errors.Is(err, pkcs11.ErrNotTried) {
@@ -37,6 +37,28 @@ func login(dataDir string, h config.HSM, parameters string, cautious bool, log *
 		return nil, err
 	}
 	return s, nil
+}
+
+// ExplainToken says why a PKCS#11 token that OpenHSM has refused with cause cannot run a node. It
+// returns nil if the trouble is not what the token can do, but reaching it or its PIN.
+func ExplainToken(cfg *config.File, cause error, log *slog.Logger) *UnfitToken {
+	if cfg.HSM.Kind != "pkcs11" || errors.Is(cause, pkcs11.ErrPIN) || errors.Is(cause, hsm.ErrUnavailable) {
+		return nil
+	}
+	s, err := presentPIN(cfg.DataDir, cfg.HSM, log, func(c pkcs11.Config) (*pkcs11.Session, error) {
+		c.Cautious = true
+		return pkcs11.Login(c)
+	})
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = s.Close() }()
+	found, err := s.Survey()
+	if err != nil {
+		log.Warn("could not list what the token lacks", "error", err)
+		return nil
+	}
+	return &UnfitToken{Info: found.Info, Refusal: cause.Error(), Required: found.Required, Missing: found.Optional, CanSeal: found.CanSeal, Seal: found.Seal}
 }
 
 // presentPIN calls open, unless the token has refused the PIN file before.
@@ -51,7 +73,7 @@ func presentPIN[T any](dataDir string, h config.HSM, log *slog.Logger, open func
 		}
 	}
 	var presented atomic.Bool
-	opened, err = open(pkcs11.Config{Module: h.Module, TokenLabel: h.Token, Serial: h.Serial, Logger: log, PIN: func() ([]byte, error) {
+	opened, err = open(pkcs11.Config{Module: h.Module, Parameters: h.Parameters, TokenLabel: h.Token, Serial: h.Serial, Logger: log, PIN: func() ([]byte, error) {
 		b, err := ReadPIN(h)
 		presented.Store(err == nil)
 		return b, err

@@ -18,6 +18,9 @@ var errNoCgo = exit.Usage(errors.New("this program is built without cgo and supp
 
 func openToken(*config.File, *slog.Logger) (hsm.Module, error) { return nil, errNoCgo }
 
-func login(string, config.HSM, string, bool, *slog.Logger) (seal.Session, error) {
+// ExplainToken has nothing to add to errNoCgo.
+func ExplainToken(*config.File, error, *slog.Logger) *UnfitToken { return nil }
+
+func login(string, config.HSM, bool, *slog.Logger) (seal.Session, error) {
 	return nil, errNoCgo
 }

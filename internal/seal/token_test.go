@@ -4,8 +4,6 @@ package seal
 
 import (
 	"errors"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -16,24 +14,6 @@ import (
 )
 
 const tokenPIN = "user PIN"
-
-func library(t *testing.T, name string) string {
-	t.Helper()
-	for _, pattern := range []string{"/usr/lib/*/", "/usr/lib/*/pkcs11/", "/usr/lib64/", "/usr/lib64/pkcs11/"} {
-		if found, _ := filepath.Glob(pattern + name); len(found) > 0 {
-			return found[0]
-		}
-	}
-	t.Fatalf("%s is not installed: run make tools", name)
-	return ""
-}
-
-func run(t *testing.T, program string, args ...string) {
-	t.Helper()
-	if out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput(); err != nil {
-		t.Fatalf("%s %v: %v\n%s", program, args, err, out)
-	}
-}
 
 func tokenSeal(cfg pkcs11.Config, pin, key string) Token {
 	cfg.PIN = func() ([]byte, error) { return []byte(pin), nil }
@@ -52,31 +32,11 @@ var tokens = map[string]func(t *testing.T) (cfg pkcs11.Config, key string){
 		return pkcs11.Config{Module: module, TokenLabel: "seal"}, ""
 	},
 	"NSS": func(t *testing.T) (pkcs11.Config, string) {
-		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "pin"), []byte(tokenPIN), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		run(t, "certutil", "-N", "-d", "sql:"+dir, "-f", filepath.Join(dir, "pin"))
-		return pkcs11.Config{Module: library(t, "libsoftokn3.so"), Parameters: "configdir='sql:" + dir + "'", TokenLabel: "NSS Certificate DB"}, ""
+		module, parameters := sealtest.NSSToken(t, tokenPIN)
+		return pkcs11.Config{Module: module, Parameters: parameters, TokenLabel: sealtest.NSSLabel}, ""
 	},
 	"tpm2-pkcs11": func(t *testing.T) (pkcs11.Config, string) {
-		machine := sealtest.StartTPM(t)
-		t.Setenv("TPM2_PKCS11_STORE", t.TempDir())
-		t.Setenv("TPM2_PKCS11_TCTI", machine.TCTI())
-		t.Setenv("TPM2_PKCS11_BACKEND", "esysdb")
-		// tpm2-tools rely on a resource manager to free what they load, and swtpm has none.
-		tools := t.TempDir()
-		wrapper := "#!/bin/sh\n/usr/bin/$(basename $0) \"$@\"; status=$?; /usr/bin/tpm2_flushcontext -t; exit $status\n"
-		for _, tool := range []string{"createprimary", "create", "load", "evictcontrol", "unseal", "readpublic", "encodeobject"} {
-			if err := os.WriteFile(filepath.Join(tools, "tpm2_"+tool), []byte(wrapper), 0o700); err != nil { //nolint:gosec // a script
-				t.Fatal(err)
-			}
-		}
-		t.Setenv("PATH", tools+":"+os.Getenv("PATH"))
-		machine.Run("tpm2_ptool", "init")
-		machine.Run("tpm2_ptool", "addtoken", "--pid=1", "--label=seal", "--sopin=officer", "--userpin="+tokenPIN)
-		machine.Run("tpm2_ptool", "addkey", "--label=seal", "--userpin="+tokenPIN, "--algorithm=rsa2048", "--key-label=made")
-		return pkcs11.Config{Module: library(t, "libtpm2_pkcs11.so*"), TokenLabel: "seal"}, "made"
+		return pkcs11.Config{Module: sealtest.TPMToken(t, tokenPIN), TokenLabel: "seal"}, "made"
 	},
 }
 

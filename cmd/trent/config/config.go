@@ -71,6 +71,8 @@ type HSM struct {
 	// AllowOAEPSHA1Transport permits wrapping domain keys with OAEP and SHA-1 if a token lacks SHA-256.
 	AllowOAEPSHA1Transport bool   `hcl:"allow_oaep_sha1_transport,optional"`
 	Serial                 string `hcl:"serial,optional"` // pkcs11: serial number of the token, besides or instead of its label
+	// Parameters is text for the initialization of a PKCS#11 library; NSS needs it.
+	Parameters string `hcl:"parameters,optional"`
 	// Seal opens the embedded module in place of a PIN.
 	Seal *Seal `hcl:"seal,block"`
 }
@@ -347,6 +349,9 @@ func (h *HSM) complete(base string) error {
 	case "embedded":
 		if h.Module != "" || h.Token != "" || h.Serial != "" || h.Sessions != 0 || h.AllowHostUnwrap {
 			return errors.New("module, token, serial, sessions and allow_host_unwrap belong to kind \"pkcs11\"")
+		}
+		if h.Parameters != "" {
+			return errors.New("parameters belongs to kind \"pkcs11\", or into its seal block")
 		}
 	case "pkcs11":
 		if h.Module == "" || h.Token == "" && h.Serial == "" {

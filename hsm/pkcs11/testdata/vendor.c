@@ -93,10 +93,6 @@ static CK_RV wrap(CK_SESSION_HANDLE s, CK_MECHANISM_PTR m, CK_OBJECT_HANDLE k, C
 	CK_RV rv = wrapping(m, &mechanism);
 	if (!rv)
 		rv = real->C_WrapKey(s, &mechanism, k, o, w, n);
-#ifdef ROOMY
-	if (!rv && !w)
-		*n += 16;
-#endif
 	return rv;
 }
 

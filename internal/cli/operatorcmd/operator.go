@@ -67,7 +67,7 @@ func initCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&path, "config", "", config.Usage)
-	cmd.Flags().StringVar(&recoveryKey, "recovery-key", "", "register this recovery key: the FILE.pub of 'trent operator recovery-key generate'")
+	cmd.Flags().StringVar(&recoveryKey, "recovery-key", "", "register this recovery key: the FILE.pub of 'trent operator recovery-key generate', or the directory of a ceremony")
 	cmd.Flags().BoolVar(&ifNew, "if-new", false, "do nothing if the data directory already contains a node")
 	cmd.Flags().StringVar(&credentials, "credentials-file", "", "write the result to this file as JSON, readable by its owner only, instead of printing it")
 	cli.FormatFlag(cmd, &form)
@@ -112,8 +112,12 @@ func hsmCommand() *cobra.Command {
 				return exit.Usage(err)
 			}
 			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
-			m, err := node.OpenHSM(cfg, false, terminal.NewLoggerFrom("warn", cfg.Log))
+			log := terminal.NewLoggerFrom("warn", cfg.Log)
+			m, err := node.OpenHSM(cfg, false, log)
 			if err != nil {
+				if token := node.ExplainToken(cfg, err, log); token != nil {
+					return errors.Join(printUnfit(cmd.OutOrStdout(), form, token), err)
+				}
 				return err
 			}
 			defer func() { _ = m.Close() }()
@@ -123,6 +127,22 @@ func hsmCommand() *cobra.Command {
 	cmd.Flags().StringVar(&path, "config", "", config.Usage)
 	cli.FormatFlag(cmd, &form)
 	return cmd
+}
+
+func printUnfit(out io.Writer, form cli.Format, t *node.UnfitToken) error {
+	if form == cli.FormatJSON {
+		return encode(out, t)
+	}
+	err := terminal.Say(out, "%s %s, firmware %s, serial %s, token %q cannot run a node.\n", t.Manufacturer, t.Model, t.Firmware, t.Serial, t.Label)
+	list := func(title string, lines []string) {
+		if len(lines) > 0 {
+			_, e := fmt.Fprintf(out, "\n%s:\n  %s\n", title, strings.Join(lines, "\n  "))
+			err = errors.Join(err, e)
+		}
+	}
+	list("it lacks, and every node needs", t.Required)
+	list("it also lacks", t.Missing)
+	return errors.Join(err, terminal.Say(out, "\nMechanisms that it lists were not tried, so it may lack more.\nAs a seal for the embedded HSM: %s\n", t.Seal))
 }
 
 // hsmReport is the output of operator hsm.
