@@ -140,6 +140,10 @@ func goldenCommands() []Command {
 
 // unset lists fields that a command of the kind must leave at zero, or where zero is the value that means something.
 var unset = map[string]bool{
+	// They came later than these commands. TestCredentialBytes has them.
+	"PutIdentity.Identity.Credentials": true, "SyncIdentities.Rows.Identities.Credentials": true,
+	"AdoptHome.Sync.Rows.Identities.Credentials": true,
+
 	"PutJoinToken.Token.Node":         true,
 	"PutJoinToken.Token.Key":          true,
 	"PutJoinToken.Token.Region":       true, // written before there was such a field; TestRegionTokens

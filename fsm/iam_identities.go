@@ -45,6 +45,9 @@ type Identity struct {
 	MaxSession  int    `cbor:"14,keyasint,omitempty"`
 	Description string `cbor:"15,keyasint,omitempty"` // of roles
 
+	// Credentials are a user's certificates and tokens, from LevelCredentials on.
+	Credentials []Credential `cbor:"16,keyasint,omitempty"`
+
 	// Version is the index of the last change of the row, its counters apart.
 	Version uint64 `cbor:"30,keyasint"`
 	// Members is the number of a group's users.
@@ -108,7 +111,7 @@ func (i *Identity) check() error {
 	}
 	return errors.Join(
 		checkAccount(i.Account), checkName("unique id", i.ID, maxID), checkName("name", i.Name, maxIdentityName),
-		checkPath(i.Path), checkTime("CreatedAt", i.CreatedAt), i.checkInline(),
+		checkPath(i.Path), checkTime("CreatedAt", i.CreatedAt), i.checkInline(), i.checkCredentials(),
 		checkSorted("managed policies", i.Attached, maxARN), checkSorted("groups", i.Groups, maxID), checkTags(i.Tags),
 		checkLength("length of the trust policy", len(i.Trust), maxPolicy), checkPrincipals(i.TrustPrincipals),
 		checkLength("session length", i.MaxSession, maxQuota),
@@ -189,6 +192,8 @@ func applyPutIdentity(t *tx, c *PutIdentity) outcome {
 		return stale("the identity has changed")
 	case named != nil && named.ID != i.ID:
 		return stale("the name is taken")
+	case !t.holdsAlone(&i):
+		return stale("a credential is another user's")
 	case old == nil && account.identities(i.Type) >= maxIdentities[i.Type]:
 		return stale("the account's identities are at the quota")
 	}
@@ -289,6 +294,8 @@ func applyDeleteIdentity(t *tx, c *DeleteIdentity) outcome {
 		return conflict("the user is in a group")
 	case len(old.Inline) > 0 || len(old.Attached) > 0:
 		return conflict("the identity has policies")
+	case len(old.Credentials) > 0:
+		return conflict("the user has credentials")
 	}
 	for range t.accessKeysOf(old.Account, old.ID) {
 		return stale("the user has access keys")

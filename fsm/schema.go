@@ -59,6 +59,7 @@ var schema = sync.OnceValue(func() *schemata {
 		tableOf(tableRemains, index(indexID, (*Remains).primary)),
 		tableOf(tableIdentities,
 			index(indexID, (*Identity).primary), index(indexName, (*Identity).byName), index(indexFeed, (*Identity).byFeed)),
+		tableOf(tableCredentials, index(indexID, (*heldCredential).primary)),
 		tableOf(tableManagedPolicies,
 			index(indexID, (*ManagedPolicy).primary), index(indexName, (*ManagedPolicy).byName), index(indexFeed, (*ManagedPolicy).byFeed)),
 		tableOf(tableOIDCProviders, index(indexID, (*OIDCProvider).primary), index(indexFeed, (*OIDCProvider).byFeed)),

@@ -69,6 +69,9 @@ func (g *Grant) size() int {
 func (i *Identity) size() int {
 	n := 768 + 2*len(i.Name) + len(i.Path) + len(i.Boundary) + len(i.Trust) + len(i.Description) +
 		textsSize(i.Attached) + textsSize(i.Groups) + tagsSize(i.Tags) + principalsSize(i.TrustPrincipals)
+	for _, c := range i.Credentials {
+		n += 320 + len(c.ID) + len(c.Public)
+	}
 	for _, p := range i.Inline {
 		n += entrySize + len(p.Name) + len(p.Document)
 	}

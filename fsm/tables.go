@@ -133,7 +133,7 @@ func (t *tables) put(s *tableSchema, key []byte, row any, set func(*btree.Map[st
 			t.change(s.first+i).Set(string(key), row)
 		}
 	}
-	return nil
+	return t.indexCredentials(old, row)
 }
 
 // sharing is a row that takes its texts from its primary key, which saves memory where there are millions of rows.
@@ -159,5 +159,5 @@ func (t *tables) delete(table string, row any) error {
 			t.change(s.first + i).Delete(string(key))
 		}
 	}
-	return nil
+	return t.indexCredentials(old, nil)
 }

@@ -44,6 +44,7 @@ func operations() []*query.Operation {
 		query.Define(query.Row{Name: "DeleteRolePermissionsBoundary", Write: true, Bounded: true, Request: []string{"RoleName"}}, iam.DeleteBoundary[iam.OfRole]),
 		query.Define(query.Row{Name: "DeleteRolePolicy", Write: true, Bounded: true, Request: []string{"RoleName", "PolicyName"}}, iam.DeleteInlinePolicy[iam.OfRole]),
 		query.Repeatable(query.Row{Name: "DeleteServiceLinkedRole", Write: true, Request: []string{"RoleName"}, Response: []string{"DeletionTaskId"}}, service.DeleteServiceLinkedRole, service.DeleteServiceLinkedRoleAgain),
+		query.Define(query.Row{Name: "DeleteSigningCertificate", Write: true, Request: []string{"UserName", "CertificateId"}}, service.DeleteSigningCertificate),
 		query.Define(query.Row{Name: "DeleteUser", Write: true, Request: []string{"UserName"}}, service.DeleteUser),
 		query.Define(query.Row{Name: "DeleteUserPermissionsBoundary", Write: true, Bounded: true, Request: []string{"UserName"}}, iam.DeleteBoundary[iam.OfUser]),
 		query.Define(query.Row{Name: "DeleteUserPolicy", Write: true, Bounded: true, Request: []string{"UserName", "PolicyName"}}, iam.DeleteInlinePolicy[iam.OfUser]),
@@ -86,7 +87,7 @@ func operations() []*query.Operation {
 		query.Define(query.Row{Name: "ListRoles", Request: []string{"PathPrefix", "Marker", "MaxItems"}}, service.ListRoles),
 		query.Define(query.Row{Name: "ListSSHPublicKeys", Request: []string{"UserName", "Marker", "MaxItems"}}, service.ListSSHPublicKeys),
 		query.Define(query.Row{Name: "ListServiceSpecificCredentials", Request: []string{"UserName", "ServiceName", "AllUsers", "Marker", "MaxItems"}}, service.ListServiceSpecificCredentials),
-		query.Define(query.Row{Name: "ListSigningCertificates", Request: []string{"UserName", "Marker", "MaxItems"}}, service.ListSigningCertificates),
+		query.Define(query.Row{Name: "ListSigningCertificates", Request: []string{"UserName", "Marker", "MaxItems"}}, service.ListCertificates),
 		query.Define(query.Row{Name: "ListUserPolicies", Request: []string{"UserName", "Marker", "MaxItems"}}, iam.ListInlinePolicies[iam.OfUser]),
 		query.Define(query.Row{Name: "ListUserTags", Request: []string{"UserName", "Marker", "MaxItems"}}, iam.ListIdentityTags[iam.OfUser]),
 		query.Define(query.Row{Name: "ListUsers", Request: []string{"PathPrefix", "Marker", "MaxItems"}}, service.ListUsers),
@@ -116,7 +117,9 @@ func operations() []*query.Operation {
 		query.Define(query.Row{Name: "UpdateOpenIDConnectProviderThumbprint", Write: true, Request: []string{"OpenIDConnectProviderArn", "ThumbprintList"}}, service.UpdateThumbprint),
 		query.Repeatable(query.Row{Name: "UpdateRole", Write: true, Bounded: true, Request: []string{"RoleName", "Description", "MaxSessionDuration"}}, service.UpdateRole, service.UpdateRoleAgain),
 		query.Repeatable(query.Row{Name: "UpdateRoleDescription", Write: true, Bounded: true, Request: []string{"RoleName", "Description"}, Response: []string{"Role"}}, service.UpdateRoleDescription, service.UpdateRoleDescriptionAgain),
+		query.Define(query.Row{Name: "UpdateSigningCertificate", Write: true, Request: []string{"UserName", "CertificateId", "Status"}}, service.UpdateSigningCertificate),
 		query.Define(query.Row{Name: "UpdateUser", Write: true, Request: []string{"UserName", "NewPath", "NewUserName"}}, service.UpdateUser),
+		query.Repeatable(query.Row{Name: "UploadSigningCertificate", Write: true, Request: []string{"UserName"}, Response: []string{"Certificate"}}, service.UploadSigningCertificate, service.UploadSigningCertificateAgain),
 	}
 }
 

@@ -1,8 +1,12 @@
 package main
 
 import (
+	"crypto/ed25519"
 	"fmt"
 	"strings"
+	"time"
+
+	"github.com/trentkms/trent/region/clientcert"
 )
 
 // identity is an input of IAM. A value with a name in braces stands for something new, or that the lab has made: {user}, {role}, {group},
@@ -130,6 +134,7 @@ var heavyIAM = map[string]heavy{
 	"DeleteRole":                    identity("DeleteRole", "RoleName", "{role}"),
 	"DeleteRolePermissionsBoundary": with(identity("DeleteRolePermissionsBoundary", "RoleName", "{role}"), first("PutRolePermissionsBoundary", "&PermissionsBoundary=arn:aws:iam::111122223333:policy/p0")),
 	"DeleteRolePolicy":              with(identity("DeleteRolePolicy", "RoleName", "{role}", "PolicyName", "p"), first("PutRolePolicy", "&PolicyDocument="+inline)),
+	"DeleteSigningCertificate":      {body: func(l *heavyLab) string { return l.certificate("DeleteSigningCertificate") }},
 	"DeleteUser":                    identity("DeleteUser", "UserName", "{user}"),
 	"DeleteUserPermissionsBoundary": with(identity("DeleteUserPermissionsBoundary", "UserName", "{user}"), first("PutUserPermissionsBoundary", "&PermissionsBoundary=arn:aws:iam::111122223333:policy/p0")),
 	"DeleteUserPolicy":              with(identity("DeleteUserPolicy", "UserName", "{user}", "PolicyName", "p"), first("PutUserPolicy", "&PolicyDocument="+inline)),
@@ -218,6 +223,8 @@ var heavyIAM = map[string]heavy{
 	"UpdateOpenIDConnectProviderThumbprint": identity("UpdateOpenIDConnectProviderThumbprint", "OpenIDConnectProviderArn", "{provider}", "ThumbprintList.member.1", strings.Repeat("c", 40)),
 	"UpdateRole":                            identity("UpdateRole", "RoleName", "{role}", "Description", strings.Repeat("d", 1000)),
 	"UpdateRoleDescription":                 identity("UpdateRoleDescription", "RoleName", "{role}", "Description", strings.Repeat("d", 1000)),
+	"UpdateSigningCertificate":              {body: func(l *heavyLab) string { return l.certificate("UpdateSigningCertificate") + "&Status=Inactive" }},
+	"UploadSigningCertificate":              identity("UploadSigningCertificate", "UserName", "{user}", "CertificateBody", longCertificate()),
 	"UpdateUser":                            identity("UpdateUser", "UserName", "{user}", "NewUserName", "{name}", "NewPath", longPath),
 }
 
@@ -232,6 +239,21 @@ func (l *heavyLab) accessKey(action string) string {
 	user := anew["{user}"](l)
 	id := fromXML(l.iam("CreateAccessKey", "UserName", user), "AccessKeyId")
 	return form("2010-05-08", action, "UserName", user, "AccessKeyId", id)
+}
+
+// certificate is an input about a new certificate of a new user.
+func (l *heavyLab) certificate(action string) string {
+	user := anew["{user}"](l)
+	id := fromXML(l.iam("UploadSigningCertificate", "UserName", user, "CertificateBody", longCertificate()), "CertificateId")
+	return form("2010-05-08", action, "UserName", user, "CertificateId", id)
+}
+
+// longCertificate is nearly as long as one may be.
+func longCertificate() string {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	der, _ := clientcert.SelfSigned(key, strings.Repeat("n", 5500), time.Now().Add(24*time.Hour)) // the upload shows a failure
+	body, _ := clientcert.Body(der, nil, "")
+	return body
 }
 
 // keySet is a key set with as many keys as it may have.

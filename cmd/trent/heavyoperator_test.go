@@ -54,6 +54,7 @@ var heavyOperator = map[string]heavy{
 	"PUT /v1/guardrails/{account}":    refusedFor("does not have the account", heaviestGuardrail()),
 	"DELETE /v1/guardrails/{account}": refusedFor("does not have the account", ""),
 	"POST /v1/key-policy/reset":       refusedFor("give the ARN", `{"key":"`+strings.Repeat("k", 100_000)+`"}`),
+	"POST /v1/certificates/approve":   refusedFor("there is no user", `{"user":"`+strings.Repeat("u", 100_000)+`"}`),
 	"POST /v1/services":               sends(`{"name":"ssm"}`),
 	"DELETE /v1/services/{name}":      refusedFor("error", ""),
 	"PUT /v1/quotas":                  sends(`{"name":"Aliases per KMS key","value":50}`),

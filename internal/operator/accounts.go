@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/iam"
 )
 
 // Accounts and their guard rails, services and named operators.
@@ -36,6 +37,11 @@ var (
 		func(ctx context.Context, b *Backend, in ResetKeyPolicyRequest) (*region.PolicyReset, error) {
 			return b.Service.ResetKeyPolicy(ctx, in.Key, in.DryRun)
 		}).irreversibleIf(func(in ResetKeyPolicyRequest) bool { return !in.DryRun })
+	// An appliance whose certificate is approved for another's user keeps its keys in that account.
+	ApproveCertificate = row("POST /v1/certificates/approve", "ApproveCertificate", Named, "operator approve-certificate",
+		func(ctx context.Context, b *Backend, in ApproveCertificateRequest) (*iam.Approval, error) {
+			return iam.Service{Service: b.Service}.ApproveCertificate(ctx, in.User, in.CertificateID, in.DryRun)
+		})
 
 	ListGuardrails = row("GET /v1/guardrails/{account}", "ListGuardrails", Policy, "operator guardrail list",
 		func(ctx context.Context, b *Backend, in ByAccount) ([]region.Guardrail, error) {
@@ -81,6 +87,13 @@ var (
 
 type accountsNode interface {
 	RecoverRoot(ctx context.Context, in RootRequest) (*RootResponse, error)
+}
+
+// ApproveCertificateRequest is the request of ApproveCertificate.
+type ApproveCertificateRequest struct {
+	User          string `json:"user"` // its ARN
+	CertificateID string `json:"certificateId"`
+	DryRun        bool   `json:"dryRun,omitempty"`
 }
 
 // AccountRequest is the request of CreateAccount.

@@ -251,7 +251,7 @@ func revokes(event string) bool {
 			return true
 		}
 	}
-	for _, what := range []string{"Policy", "PermissionsBoundary", "AccessKey", "Alias", "OpenIDConnectProvider"} {
+	for _, what := range []string{"Policy", "PermissionsBoundary", "AccessKey", "UpdateSigningCertificate", "Alias", "OpenIDConnectProvider"} {
 		if strings.Contains(event, what) {
 			return true
 		}
@@ -282,7 +282,7 @@ var operatorEvents = map[effect][]string{
 		"TrustRegion", "UnfederateRegion", "WithdrawAct", "WithdrawFederationToken",
 	},
 	lost: {
-		"AddOperator", "BeginIncarnation", "ConfirmRegion", "CreateAccount", "CreateFederationToken",
+		"AddOperator", "ApproveCertificate", "BeginIncarnation", "ConfirmRegion", "CreateAccount", "CreateFederationToken",
 		"CreateRootAccessKey", "CreateServedCredential", "CreateServedStore", "CreateService", "FederateRegion",
 		"HandOutKeyMaterial", "HandOutSessionKeys", "RecoverQuorum", "RecoverRootCredentials", "RequestConfirmation",
 		"RestoreSnapshot", "SeedAlias", "SeedKey", "SetBackTime", "UnblockServedStore",

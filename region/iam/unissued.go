@@ -10,7 +10,7 @@ import (
 	"github.com/trentkms/trent/region/shape"
 )
 
-// What users and accounts can have in AWS but never have here: passwords, second factors, certificates, keys of other services. Tools ask for them
+// What users and accounts can have in AWS but never have here: passwords, second factors, keys of other services. Tools ask for them
 // before they delete a user, and accept an empty list or NoSuchEntity.
 
 // UnissuedInput asks for a page of something that no user has; without a name it is about the caller.
@@ -54,18 +54,6 @@ type MFADevicesOutput struct {
 // ListMFADevices lists a user's second factors.
 func (s Service) ListMFADevices(_ context.Context, c *region.Call, in *UnissuedInput) (*MFADevicesOutput, error) {
 	return &MFADevicesOutput{MFADevices: []Empty{}}, noneOf(c, in.UserName, in.Marker)
-}
-
-// SigningCertificatesOutput lists no certificates.
-type SigningCertificatesOutput struct {
-	Certificates []Empty           `wire:"Certificates"`
-	IsTruncated  bool              `wire:"IsTruncated"`
-	Marker       shape.Opt[string] `wire:"Marker"`
-}
-
-// ListSigningCertificates lists a user's certificates.
-func (s Service) ListSigningCertificates(_ context.Context, c *region.Call, in *UnissuedInput) (*SigningCertificatesOutput, error) {
-	return &SigningCertificatesOutput{Certificates: []Empty{}}, noneOf(c, in.UserName, in.Marker)
 }
 
 // ServiceSpecificCredentialsInput asks for credentials of single services.

@@ -270,6 +270,10 @@ func deletable(st *fsm.State, i *fsm.Identity) error {
 		return iamfault.DeleteConflict("Cannot delete entity, must delete access keys first.")
 	}
 	switch {
+	case len(certificatesOf(i)) > 0:
+		return iamfault.DeleteConflict("Cannot delete entity, must delete signing certificates first.")
+	case len(i.Credentials) > 0:
+		return iamfault.DeleteConflict("Cannot delete entity, must delete tokens first.")
 	case i.Members > 0:
 		return iamfault.DeleteConflict("Cannot delete entity, must remove users from group first.")
 	case len(i.Groups) > 0:

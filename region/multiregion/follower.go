@@ -44,7 +44,7 @@ func (e *Engine) fetchIdentities(ctx context.Context, region string, full, look,
 	st := e.cfg.Cluster.State()
 	f := &fetched{}
 	base := fsm.SyncIdentities{Home: region, CurrentAt: e.cfg.Cluster.Now().UnixMilli()}
-	r := &request{Kind: kindIdentities, Full: full, Look: look, Digest: digest}
+	r := &request{Kind: kindIdentities, Full: full, Look: look, Digest: digest, Credentials: st.FeatureLevel() >= fsm.LevelCredentials}
 	if h := st.Home(); h != nil {
 		base.WasIn, base.Was = h.Incarnation, h.Position
 		if h.Name == region {
@@ -59,6 +59,11 @@ func (e *Engine) fetchIdentities(ctx context.Context, region string, full, look,
 		}
 		if t == nil {
 			return f, nil
+		}
+		if !r.Credentials { // a node of this region could not read them
+			for i := range t.Rows.Identities {
+				t.Rows.Identities[i].Credentials = nil
+			}
 		}
 		c := base
 		c.Incarnation, c.Position, c.Full, c.Operator, c.Rows, c.Followers = a.Incarnation, t.Position, t.Full, t.Operator, t.Rows, t.Followers
@@ -192,7 +197,7 @@ func (e *Engine) PullIdentities(ctx context.Context, check bool) error {
 }
 
 func digestOf(st *fsm.State) string {
-	sum := st.IdentityDigest()
+	sum := st.CredentialDigest()
 	return string(sum[:])
 }
 

@@ -128,6 +128,9 @@ func (e *Engine) tellIdentities(ctx context.Context, st *fsm.State, from string,
 		e.letGo(from)
 		if r.Digest {
 			sum := st.IdentityDigest()
+			if r.Credentials {
+				sum = st.CredentialDigest()
+			}
 			t.Digest = sum[:]
 		}
 	}
@@ -163,6 +166,9 @@ func rowSize(row any) int {
 	case *fsm.Identity:
 		for i := range row.Inline {
 			n += len(row.Inline[i].Document) + 128
+		}
+		for i := range row.Credentials {
+			n += len(row.Credentials[i].Public) + 128
 		}
 		n += len(row.Trust) + len(row.Description) + 512*len(row.Tags) + 64*len(row.Attached) + 128*len(row.TrustPrincipals)
 	case *fsm.OIDCProvider:

@@ -391,3 +391,43 @@ func TestAdoptingRegionFollows(t *testing.T) {
 	ask(&request{Kind: kindPull, Home: "us-east-1"}, true)
 	ask(&request{Kind: kindPull}, false)
 }
+
+// TestCredentialsFollow: a follower with old nodes takes users without their credentials, and gets
+// these at the first comparison after its upgrade.
+func TestCredentialsFollow(t *testing.T) {
+	digest := make([]byte, 32)
+	rows := fsm.IdentityRows{Accounts: []fsm.Account{{ID: account, Version: 50}}, Identities: []fsm.Identity{{
+		Account: account, Type: fsm.IdentityUser, ID: "AIDA1", Name: "nas", Path: "/", Version: 101,
+		Credentials: []fsm.Credential{{ID: "C1", Kind: fsm.CredentialCertificate, Digest: digest, Active: true}},
+	}}}
+	upgrade := func(l *followerLab) {
+		l.index++
+		l.fsm.StoreConfiguration(l.index, raft.Configuration{Servers: []raft.Server{{ID: "only"}}})
+	}
+	pull := func(l *followerLab, e *Engine, sum []byte) bool {
+		l.home = func(r *request) *answer {
+			tell := &told{Position: 101, Full: r.Full, Operator: account, Digest: sum}
+			if r.Full || r.Position < 101 {
+				tell.Rows = rows
+			}
+			return l.tells(r, tell, true)
+		}
+		if err := e.PullIdentities(t.Context(), sum != nil); err != nil || l.State().Identity("AIDA1") == nil {
+			t.Fatalf("PullIdentities = %v, want the user", err)
+		}
+		user, _ := l.State().CredentialHolder(fsm.CredentialCertificate, digest)
+		return user != nil
+	}
+	current, e := newFollowerLab(t)
+	if upgrade(current); !pull(current, e, nil) {
+		t.Fatal("an upgraded follower lacks the credential")
+	}
+	old, e := newFollowerLab(t)
+	plain, whole := current.State().IdentityDigest(), current.State().CredentialDigest()
+	if pull(old, e, plain[:]) || len(old.asked) != 1 || old.asked[0].Credentials {
+		t.Errorf("a follower with old nodes has the credential, or asked for it in %d requests; want neither", len(old.asked))
+	}
+	if upgrade(old); !pull(old, e, whole[:]) {
+		t.Error("after its upgrade and a comparison the follower lacks the credential")
+	}
+}

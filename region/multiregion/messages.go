@@ -75,6 +75,8 @@ type request struct {
 	Look       bool   `cbor:"43,keyasint,omitempty"`
 	Digest     bool   `cbor:"44,keyasint,omitempty"`
 	Sign       bool   `cbor:"45,keyasint,omitempty"`
+	// Credentials says that the sender stores the credentials of users, so that the digest covers them.
+	Credentials bool `cbor:"46,keyasint,omitempty"`
 }
 
 // answer is what comes back.

@@ -25,7 +25,8 @@ import (
 func Command() *cobra.Command {
 	return cli.Group("operator", "Set up and manage a node", initCommand(), accountCommand(), joinCommand(), joinTokenCommand(), envCommand(), checkCommand(), membersCommand(), nodesCommand(), removeCommand(), stepDownCommand(),
 		setBackTimeCommand(), statusCommand(), snapshotCommand(), hsmCommand(), sealCommand(), quotasCommand(), guardrailCommand(), rotateCommand(), recoveryKeyCommand(), operatorsCommand(), confirmationsCommand(), xksCommand(), recoverCommand(), debugCommand(),
-		federateCommand(), unfederateCommand(), regionsCommand(), regionCommand(), podCommand(), resetKeyPolicyCommand())
+		federateCommand(), unfederateCommand(), regionsCommand(), regionCommand(), podCommand(), resetKeyPolicyCommand(),
+		approveCertificateCommand())
 }
 
 func initCommand() *cobra.Command {
