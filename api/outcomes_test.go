@@ -20,7 +20,7 @@ import (
 func TestRecordsOfFailedChanges(t *testing.T) {
 	refusals := []error{
 		cluster.ErrNotLeader, cluster.ErrNoLeader, cluster.ErrTooBusy, cluster.ErrDiskFull, cluster.ErrClockOff, cluster.ErrTimeAhead,
-		cluster.ErrOldNodes, cluster.ErrCanceled, cluster.ErrClosed,
+		cluster.ErrOldNodes, cluster.ErrCanceled, cluster.ErrClosed, cluster.ErrLeaderUnreachable,
 	}
 	source, err := os.ReadFile("../cluster/errors.go")
 	if err != nil {
