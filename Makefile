@@ -47,7 +47,7 @@ timed:
 	@$(MAKE) --no-print-directory integration
 
 # Packages whose tests pass however little of a processor they get: they have no clock, or a virtual one.
-COMPUTING = api/acts api/awsjson api/cloudtrail api/console api/facts api/iam api/query api/sts api/xksproxy \
+COMPUTING = internal/inventory api/acts api/awsjson api/cloudtrail api/console api/facts api/iam api/query api/sts api/xksproxy \
 	fsm hsm/hsmtest hsm/hsmtest/publishedrsa hsm/internal/k256 hsm/internal/mldsamu hsm/internal/mlkem hsm/kwp \
 	hsm/pkcs8 hsm/recovery hsm/soft integration/chaos/check integration/chaos/report integration/simulate \
 	internal/continuous region/arn region/attest region/envelope region/fault region/keyspec region/keystate region/policy region/shape region/work
@@ -127,6 +127,13 @@ web: tools
 
 fuzz: ## run every fuzz target for DURATION
 	@.ci/fuzz $(DURATION)
+
+.PHONY: analysis access-scale
+analysis: ## compare the access analysis with the policy engine on a million generated cases; COUNT sets another number
+	TRENT_ANALYSIS_CASES=$(or $(COUNT),1000000) $(GO) test -count=1 -timeout 60m -run '^TestAnalysisIsExact$$' -v ./region/policy
+
+access-scale: ## time the access analysis with 6,000 principals, and the inventory with COUNT keys
+	TRENT_SCALE_KEYS=$(or $(COUNT),100000) $(GO) test -count=1 -timeout 60m -run '^TestAtScale$$' -v ./internal/cli/accesscmd
 
 restore-drill: ## lose a region and restore it from a snapshot; TRENT_DRILL_KEYS sets the number of keys
 	TRENT_DRILL_KEYS=$${TRENT_DRILL_KEYS:-200} $(GO) test -count=1 -timeout 60m -run '^TestRestoreDrill$$' -v ./integration/cluster

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/trentkms/trent/region/fault"
@@ -10,7 +11,7 @@ import (
 // Additions returns the operations that AWS's API model does not have: for secrets, and for questions that AWS's operations cannot
 // answer well for many keys. They are called like the others. The caller must not change the slice.
 var Additions = sync.OnceValue(func() []*Operation {
-	return append(secretOperations(),
+	return append(slices.Concat(secretOperations(), analysisOperations()),
 		define(Row{
 			Name: "SearchKeys", Class: Read,
 			States:  keystate.Keyless,

@@ -68,7 +68,12 @@ func (d *decision) byEngine(t *testing.T, c *cast) string {
 		grants = append(grants, readGrant(c, text).compile(t, c.key))
 	}
 	req.Grants = slices.Values(grants)
-	return policy.Decide(req).Outcome.String()
+	decided := policy.Decide(req)
+	x := new(policy.Analyzer).Analyze(req, func(*policy.Key) bool { return true })
+	if d.action != "kms:RetireGrant" && x.Allows(req, nil) != decided.Allowed() {
+		t.Errorf("%s\n\tthe analysis (%v) differs from the decision %v", d.where, x.Answer, decided.Outcome)
+	}
+	return decided.Outcome.String()
 }
 
 // resource is what the action is asked for.

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"context"
+	"encoding/json"
 	"io"
 	"log/slog"
 	"net/http"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/gorilla/mux"
 
+	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/console"
 	"github.com/trentkms/trent/api/iam"
 	"github.com/trentkms/trent/api/jsonapi"
@@ -56,6 +59,8 @@ type Config struct {
 	PassOn bool
 	// Operator is served below OperatorPrefix; nil for none.
 	Operator *OperatorAPI
+	// FindRecords searches the audit log of the region, for ExplainRefusal; nil if there is none.
+	FindRecords func(context.Context, audit.Filter) (records []json.RawMessage, next string, err error)
 	// Services are the JSON services beside KMS.
 	Services []*jsonapi.API
 	// Limits are shared with the node's other servers; nil for some of its own.
@@ -103,7 +108,7 @@ func NewServer(cfg Config) *Server {
 	}
 	s := &Server{
 		service: cfg.Service, log: cfg.Logger, metrics: cfg.Metrics, authn: authn.New(cfg.Service, cfg.Logger),
-		ops: newTable(slices.Concat(Operations(), Additions())), unsupported: make(map[string]bool),
+		ops: newTable(slices.Concat(Operations(), Additions(), []*Operation{explainRefusal(cfg.FindRecords)})), unsupported: make(map[string]bool),
 		queryAPIs: []*query.API{iam.API(), sts.API()}, operator: cfg.Operator,
 		quotas: cfg.Quotas, passes: cfg.PassOn,
 		forwarding: &forwardSlots{max: min(maxForwarded, max(cfg.MaxInFlight/2, 1)), refused: cfg.Metrics.forwarding},

@@ -184,6 +184,13 @@ func (q *keySearch) goesOn(k *fsm.Key) bool {
 	return q.call.Work.Spend(cost) && (spent < searchBudget || q.looked == 1)
 }
 
+// ShowKey is a key of the caller's account as a search shows it, with its last use.
+func (s *Service) ShowKey(c *Call, k *fsm.Key) FoundKey {
+	q := keySearch{SearchKeysInput: &SearchKeysInput{WithLastUsage: true}, service: s, call: c}
+	found, _ := q.look(k) // every key matches
+	return found
+}
+
 // look decides on one key.
 func (q *keySearch) look(k *fsm.Key) (FoundKey, bool) {
 	aliases := q.aliases(k)

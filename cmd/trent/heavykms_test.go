@@ -144,6 +144,10 @@ var heavyKMS = map[string]heavy{
 	"GenerateDataKeyWithoutPlaintext":     {body: on("NumberOfBytes", 1024, "EncryptionContext", collisions(380))},
 	"GenerateMac":                         {body: fresh(macs, "MacAlgorithm", "HMAC_SHA_512", "Message", message)},
 	"GenerateRandom":                      {body: func(*heavyLab) string { return jsonOf(members{"NumberOfBytes": 1024}) }},
+	"GetKeyAccess":                        {body: on("IncludeNoAccess", true, "Limit", 1000)},
+	"CompareKeyPolicies":                  {body: on("Policy", misspelt, "Limit", 1000)},
+	"CheckPolicy":                         {body: func(*heavyLab) string { return jsonOf(members{"Policy": misspelt, "PolicyType": "KeyPolicy"}) }},
+	"ListKeyInventory":                    {body: func(*heavyLab) string { return jsonOf(members{"Limit": 1000}) }},
 	"GetKeyLastUsage":                     {body: on()},
 	"GetKeyPolicy":                        {body: on()},
 	"GetKeyRotationStatus":                {body: on()},
@@ -231,3 +235,6 @@ func (l *heavyLab) material() (key, in string) {
 	}
 	return key, l.about(key, "ImportToken", output[[]byte](got, "ImportToken"), "EncryptedKeyMaterial", wrapped, "ExpirationModel", "KEY_MATERIAL_DOES_NOT_EXPIRE")
 }
+
+// misspelt is a public key policy that is full of actions that do not exist.
+var misspelt = `{"Statement":{"Effect":"Allow","Principal":"*","Resource":"*","Action":[` + strings.Repeat(`"kms:*x*q",`, 2900) + `"kms:*"]}}`

@@ -14,6 +14,7 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/accesscmd"
 	"github.com/trentkms/trent/internal/cli/auditcmd"
 	"github.com/trentkms/trent/internal/cli/devcmd"
 	"github.com/trentkms/trent/internal/cli/iamcmd"
@@ -38,6 +39,7 @@ func main() {
 
 func root() *cobra.Command {
 	cmd := cli.Root(devcmd.Command(), servercmd.Command(), operatorcmd.Command(), auditcmd.Command(), iamcmd.Command(),
+		accesscmd.Command(), accesscmd.InventoryCommand(),
 		secretcmd.Command(), kubecmd.Command(), servercmd.WorkerCommand(), versionCommand())
 	cmd.Version = node.Version
 	cmd.SetVersionTemplate(versionText())

@@ -3,6 +3,7 @@ package policy
 import (
 	"math/bits"
 	"slices"
+	"strings"
 )
 
 // Answer says whether a principal may do something, over all requests that it could make.
@@ -130,13 +131,13 @@ func (p *partial) collect(doc *Policy, t PolicyType, index int, in input) {
 	if doc == nil {
 		return
 	}
-	p.hideIAMKeys = kinds[doc.kind].keyPolicyKeys
+	p.enter(doc, t)
 	for i := range doc.statements {
 		s := &doc.statements[i]
 		if !p.begun(s) {
 			return
 		}
-		if s.inert || !p.acts(&s.actions) {
+		if !p.hasAction(s) {
 			continue
 		}
 		st := s.standing(p.req.Principal)
@@ -385,10 +386,19 @@ func (p *partial) suppose(set uint) Decision {
 // MayAllow reports whether an Allow of the document has an action, whatever else it asks for. It spares
 // analyses that could only say No.
 func (p *Policy) MayAllow(action string) bool {
+	return p.mayAllow(action, func(arnPattern) bool { return true })
+}
+
+// MayAllowOnOthers is [Policy.MayAllow] without the Allows for the caller's own user alone.
+func (p *Policy) MayAllowOnOthers(action string) bool {
+	return p.mayAllow(action, func(r arnPattern) bool { return !strings.HasSuffix(r.source, "/${aws:username}") })
+}
+
+func (p *Policy) mayAllow(action string, on func(arnPattern) bool) bool {
 	var e evaluation
 	e.begin(&Request{Action: action}, nil)
 	return slices.ContainsFunc(p.statements, func(s statement) bool {
-		return s.effect == Allow && !s.inert && e.acts(&s.actions)
+		return s.effect == Allow && e.hasAction(&s) && (s.resources.unset || s.resources.not || slices.ContainsFunc(s.resources.patterns, on))
 	}) || e.exhausted()
 }
 

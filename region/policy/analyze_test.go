@@ -35,7 +35,8 @@ func newAnalysisCase(t *testing.T, r *rand.Rand) *analysisCase {
 	c := &chooser{data}
 	n := c.scenario()
 	if n.resourceType == ResourceKey && c.n(4) == 0 {
-		n.action = pick(c, "kms:Decrypt", "kms:CreateGrant", "kms:RetireGrant")
+		n.action = pick(c, "kms:Decrypt", "kms:CreateGrant", "kms:RetireGrant", "secrets:GetSecretValue")
+		n.key = strings.Replace(n.key, "kms:Create*", "secrets:*", 1)
 	}
 	// Conditions on the caller's account, which the analysis settles for foreigners.
 	if c.n(4) == 0 {
@@ -199,13 +200,31 @@ func TestConditionsInWords(t *testing.T) {
 
 func TestAnalysisOutOfBudgetIsUnknown(t *testing.T) {
 	req := onKey(root(accountK), "kms:Decrypt").keyPolicy(defaultPolicy(t))
-	for left := range 400 {
+	for left := range 2000 {
 		budget := work.New(context.Background())
 		budget.Spend(work.Steps - left)
 		req.Work = &budget
 		want := map[bool]Answer{true: Yes, false: Unknown}
 		if got := new(Analyzer).Analyze(req, allOpen).Answer; got != want[budget.Err() == nil] {
 			t.Fatalf("with %d steps the answer is %v, and the budget says %v", left, got, budget.Err())
+		}
+	}
+}
+
+func TestTooManyGrantsAreUnknown(t *testing.T) {
+	ann := user(accountK, "ann")
+	var all []*Grant
+	for i := range maxClauses + 1 {
+		all = append(all, &Grant{
+			KeyARN: keyARN, Grantee: grantee(t, ann.ARN), Operations: operations(t, "Decrypt"),
+			Constraint: Constraint{EncryptionContextEquals, MapPairs(map[string]string{"volume": strconv.Itoa(i)})},
+		})
+	}
+	for n, want := range map[int]Answer{maxClauses: OnlyIf, maxClauses + 1: Unknown} {
+		req := onKey(ann, "kms:Decrypt")
+		req.Grants = grants(all[:n]...)
+		if got := new(Analyzer).Analyze(req, allOpen).Answer; got != want {
+			t.Errorf("with %d grants the answer is %v, want %v", n, got, want)
 		}
 	}
 }

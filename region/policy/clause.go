@@ -23,7 +23,7 @@ const (
 	maxClauses = 256 // in one list; with more the answer is Unknown
 	maxSources = 32
 
-	costAnalysis = 16 // an analysis, or a run of the algorithm in it
+	costAnalysis = 256 // an analysis, or a run of the algorithm in it
 	costClause   = 32
 )
 

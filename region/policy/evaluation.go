@@ -125,8 +125,7 @@ func (e *evaluation) usesResourcePolicy() bool {
 
 // policy evaluates the statements of one policy, in their order, and stops at the first Deny that matches.
 func (e *evaluation) policy(p *Policy, t PolicyType, index int, g *given, denial *finding) {
-	e.hideIAMKeys = kinds[p.kind].keyPolicyKeys
-	e.mustName = t == ResourceBasedPolicy && e.row >= 0 && OnSecrets(e.req.Action)
+	e.enter(p, t)
 	for i := range p.statements {
 		s := &p.statements[i]
 		if !e.begun(s) {
@@ -156,6 +155,17 @@ func (e *evaluation) policy(p *Policy, t PolicyType, index int, g *given, denial
 	}
 }
 
+// enter notes how the statements of a policy are to be read.
+func (e *evaluation) enter(p *Policy, t PolicyType) {
+	e.hideIAMKeys = kinds[p.kind].keyPolicyKeys
+	e.mustName = t == ResourceBasedPolicy && e.row >= 0 && OnSecrets(e.req.Action)
+}
+
+// hasAction reports whether a statement is about the request's action.
+func (e *evaluation) hasAction(s *statement) bool {
+	return !s.inert && e.acts(&s.actions) && (!e.mustName || s.effect == Deny || s.actions.named.has(e.row))
+}
+
 // begun charges what a statement costs before its values are compared, and reports whether it may be evaluated.
 func (e *evaluation) begun(s *statement) bool {
 	steps := costStatement
@@ -172,7 +182,7 @@ func (e *evaluation) begun(s *statement) bool {
 // all elements are evaluated, whatever the others said.
 func (e *evaluation) statement(s *statement, have standing) standing {
 	explain := e.trace != nil
-	acts := !s.inert && e.acts(&s.actions) && (!e.mustName || s.effect == Deny || s.actions.named.has(e.row))
+	acts := e.hasAction(s)
 	if !acts && !explain {
 		return 0
 	}

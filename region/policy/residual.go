@@ -164,7 +164,9 @@ func (a *Analyzer) ofChild(g *Grant) *Residual {
 	return a.describe(grantPart{g, "child"}, func() (*Residual, string) {
 		return &Residual{
 			Operator: "WithinGrant", Values: []string{g.ID}, Text: "the new grant allows no more than grant " + g.ID,
-			holds: func(e *evaluation, _ Effect, _ *Grant) bool { return e.req.NewGrant != nil && g.AllowsChild(e.req.NewGrant) },
+			holds: func(e *evaluation, _ Effect, _ *Grant) bool {
+				return e.req.NewGrant != nil && g.AllowsChild(e.req.NewGrant)
+			},
 		}, "grant"
 	})
 }

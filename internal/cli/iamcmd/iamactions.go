@@ -6,38 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trentkms/trent/api/iam"
-	"github.com/trentkms/trent/api/sts"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/access"
 	"github.com/trentkms/trent/region/policy"
 )
-
-// knownActions returns the actions that calls need, as policies write them, sorted.
-func knownActions() []string {
-	// What calls need in addition to the permission with their own name.
-	all := []string{"iam:CreateServiceLinkedRole", "sts:SetSourceIdentity", "sts:TagSession"}
-	for _, p := range policy.Permissions() {
-		all = append(all, p.Action)
-	}
-	for _, op := range iam.API().Operations {
-		all = append(all, op.Permission())
-	}
-	for _, op := range sts.API().Operations {
-		all = append(all, op.Permission())
-	}
-	for _, a := range operator.All() {
-		if a.Level != operator.Socket {
-			all = append(all, operator.ActionPrefix+a.Action)
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
-}
 
 // ActionsOf returns the actions that names and patterns such as kms:* stand for. The policy engine accepts any text as an action and may
 // find a statement that allows it, so this refuses actions that do not exist.
 func ActionsOf(written []string) ([]string, error) {
-	known := knownActions()
+	known := access.KnownActions()
 	var all []string
 	for _, w := range written {
 		found := matchActions(known, w)

@@ -8,10 +8,13 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/access"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/policy"
 )
 
 func guardrailCommand() *cobra.Command {
@@ -32,7 +35,15 @@ func guardrailPutCommand() *cobra.Command {
 				}
 				in.Document = string(text)
 			}
-			return operator.PutGuardrail.Do(cmd.Context(), &f, in)
+			if err := operator.PutGuardrail.Do(cmd.Context(), &f, in); err != nil {
+				return err
+			}
+			if doc, err := policy.ParseStored(in.Document, policy.Guardrail); err == nil {
+				for _, w := range access.Lint(nil, doc, "") {
+					_ = terminal.Say(cmd.ErrOrStderr(), "Warning: %s\n", w.Message)
+				}
+			}
+			return nil
 		},
 	}
 	f.Add(cmd)
