@@ -143,7 +143,7 @@ func (a *Answered) checkRecorded(records []Record) error {
 	if code, ok := fault.ByName(a.Error); ok {
 		want = code.AuditCode()
 	}
-	if r := records[0]; r.EventName != a.Operation || r.ErrorCode != want || r.ErrorMessage != a.Message {
+	if r := records[0]; r.EventName != a.Operation || r.ErrorCode != want || !sameMessage(r.ErrorMessage, a.Message) {
 		return fmt.Errorf("%s answered %q %q, its record says %s %q %q", a.Operation, a.Error, a.Message, r.EventName, r.ErrorCode, r.ErrorMessage)
 	}
 	return nil
@@ -233,4 +233,10 @@ func (s *Server) Tamper(old, replacement string) error {
 		return fmt.Errorf("%s does not hold %q", file, old)
 	}
 	return os.WriteFile(file, bytes.Replace(data, []byte(old), []byte(replacement), 1), 0o600)
+}
+
+// sameMessage reports whether a record has an error's message, or its beginning and its length.
+func sameMessage(recorded, answered string) bool {
+	start, cut := strings.CutSuffix(recorded, fmt.Sprintf("[cut from %d bytes]", len(answered)))
+	return recorded == answered || cut && strings.HasPrefix(answered, start)
 }

@@ -113,9 +113,11 @@ func (m *Members) members(ctx context.Context) ([]MemberInfo, error) {
 // Remove takes a node out of the region for good. A node that runs is drained first, and a leader gives leadership away. Since the
 // node's HSM still holds the domain key, the caller should see to a rotation of it.
 func (m *Members) Remove(ctx context.Context, id string) error {
-	if m.MayRemove(ctx, id) == nil { // otherwise the removal says why not
-		m.drain(ctx, id)
+	// A node that has to stay must not send its clients away.
+	if err := m.MayRemove(ctx, id); err != nil {
+		return err
 	}
+	m.drain(ctx, id)
 	return m.atLeader(ctx, methodRemove, id, nil)
 }
 
