@@ -117,10 +117,11 @@ var (
 	lenient = sync.OnceValue(func() cbor.DecMode { return decoding(cbor.ExtraDecErrorNone) })
 )
 
+// decoding allows indefinite lengths: AWS writes the payload so. The bounds hold for them too.
 func decoding(refused cbor.ExtraDecErrorCond) cbor.DecMode {
 	m, err := cbor.DecOptions{
 		DupMapKey: cbor.DupMapKeyEnforcedAPF, MaxNestedLevels: 4, MaxArrayElements: 64, MaxMapPairs: 64,
-		IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden, ExtraReturnErrors: refused,
+		IndefLength: cbor.IndefLengthAllowed, TagsMd: cbor.TagsForbidden, ExtraReturnErrors: refused,
 	}.DecMode()
 	if err != nil {
 		panic("attest: CBOR decoding options: " + err.Error())

@@ -3,6 +3,7 @@
 package attesttest
 
 import (
+	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/ecdsa"
@@ -15,7 +16,9 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
+	"maps"
 	"math/big"
+	"slices"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -85,11 +88,29 @@ func (a *Authority) Document(public *rsa.PublicKey, registers map[int][]byte, ch
 	if change != nil {
 		change(p)
 	}
-	payload, err := cbor.Marshal(p)
+	payload, err := p.encode()
 	if err != nil {
 		return nil, err
 	}
 	return Sign(key, map[int]int{1: -35}, payload)
+}
+
+// members are those of AWS's documents, in their order.
+var members = []string{
+	"module_id", "digest", "timestamp", "pcrs", "nitrotpm_pcrs", "certificate", "cabundle", "public_key", "user_data", "nonce",
+}
+
+// encode writes the payload as AWS does: as a map of indefinite length.
+func (p Payload) encode() ([]byte, error) {
+	names := slices.Sorted(maps.Keys(p))
+	slices.SortStableFunc(names, func(a, b string) int { return slices.Index(members, a) - slices.Index(members, b) })
+	out := bytes.NewBuffer([]byte{0xbf})
+	for _, name := range names {
+		if err := errors.Join(cbor.MarshalToBuffer(name, out), cbor.MarshalToBuffer(p[name], out)); err != nil {
+			return nil, err
+		}
+	}
+	return append(out.Bytes(), 0xff), nil
 }
 
 // Sign makes a COSE_Sign1 of a payload.
