@@ -225,6 +225,9 @@ func Parse(path string, src []byte) (*File, error) {
 	if diags.HasErrors() {
 		return nil, diagError(p, diags)
 	}
+	if diags := readSizes(parsed.Body); diags.HasErrors() {
+		return nil, diagError(p, diags)
+	}
 	var f File
 	if diags := gohcl.DecodeBody(parsed.Body, nil, &f); diags.HasErrors() {
 		return nil, diagError(p, diags)
@@ -282,7 +285,7 @@ func (f *File) Complete(base string) error {
 	case f.DataDir == "":
 		return errors.New("data_dir is empty")
 	}
-	resolve(base, &f.DataDir)
+	resolveUnless(base, &f.DataDir, "raft")
 	resolve(base, &f.AttestationRoots)
 	if err := f.HSM.complete(base); err != nil {
 		return fmt.Errorf("hsm %q: %w", f.HSM.Kind, err)
@@ -335,6 +338,9 @@ func (f *File) Complete(base string) error {
 		if err := f.Federation.complete(); err != nil {
 			return fmt.Errorf("federation: %w", err)
 		}
+	}
+	if err := f.checkPorts(); err != nil {
+		return err
 	}
 	resolve(base, &f.AdminSocket)
 	setDefault(&f.AdminSocket, filepath.Join(f.DataDir, "admin.sock")) // which is resolved already
@@ -566,26 +572,9 @@ func (l *Log) complete() error {
 	return nil
 }
 
-func duration(s string, otherwise time.Duration) (time.Duration, error) {
-	if s == "" {
-		return otherwise, nil
-	}
-	d, err := time.ParseDuration(s)
-	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("%q is not a positive duration such as 500ms or 30s", s)
-	}
-	return d, nil
-}
-
 func setDefault[T comparable](v *T, otherwise T) {
 	var zero T
 	if *v == zero {
 		*v = otherwise
-	}
-}
-
-func resolve(base string, path *string) {
-	if *path != "" && !filepath.IsAbs(*path) {
-		*path = filepath.Join(base, *path)
 	}
 }
