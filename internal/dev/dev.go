@@ -40,7 +40,7 @@ type Options struct {
 	Regions                       string
 	RegionGiven                   bool // whether --region was given
 	Seed                          string
-	madeTLS                       *devtls.Files // of all nodes of the process; nil if each makes its own
+	madeTLS                       *devtls.Files // of all nodes of the process; nil until makeTLS
 	door                          *console.Door
 }
 
@@ -124,6 +124,19 @@ func (o *Options) several() (bool, error) {
 	return o.Nodes > 1, nil
 }
 
+// makeTLS makes the certificate of all nodes of the process, once: clients have one CA bundle.
+func (o *Options) makeTLS() error {
+	if !o.TLS || o.madeTLS != nil {
+		return nil
+	}
+	host, _, err := net.SplitHostPort(o.Listen)
+	if err != nil {
+		return exit.Usage(fmt.Errorf("--listen: %w", err))
+	}
+	o.madeTLS, err = devtls.Make(o.Data, host)
+	return err
+}
+
 // config turns the flags into a node's configuration.
 func (o *Options) config() (*config.File, error) {
 	data, err := filepath.Abs(o.Data)
@@ -157,17 +170,10 @@ func (o *Options) config() (*config.File, error) {
 		Audit: &config.Audit{SegmentSize: 16 << 20}, Log: &config.Log{Level: o.LogLevel}, Limits: &config.Limits{QuotaProfile: o.Quotas},
 	}
 	if o.TLS {
-		host, _, err := net.SplitHostPort(o.Listen)
-		if err != nil {
-			return nil, exit.Usage(fmt.Errorf("--listen: %w", err))
+		if err := o.makeTLS(); err != nil {
+			return nil, err
 		}
-		t := o.madeTLS
-		if t == nil {
-			if t, err = devtls.Make(data, host); err != nil {
-				return nil, err
-			}
-		}
-		f.Listeners[0].CertFile, f.Listeners[0].KeyFile = t.Cert, t.Key
+		f.Listeners[0].CertFile, f.Listeners[0].KeyFile = o.madeTLS.Cert, o.madeTLS.Key
 	}
 	for _, text := range o.Routes {
 		host, rest, _ := strings.Cut(text, "=")

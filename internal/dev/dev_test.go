@@ -110,3 +110,17 @@ func TestRegionWide(t *testing.T) {
 		t.Errorf("%d calls were granted and %d throttled in %v; the quota is %d a second for the region", granted.Load(), throttled.Load(), took, rate)
 	}
 }
+
+// TestOneCertificate: the CA bundle that clients get is good for every node.
+func TestOneCertificate(t *testing.T) {
+	o := &Options{Region: "us-east-1", Account: "111122223333", Data: t.TempDir(), Listen: "127.0.0.1:0", HSM: "embedded", TLS: true}
+	for i := range 3 {
+		f, err := o.nodeConfig(i)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := f.Listeners[0].CertFile, o.Data+"/tls/server.pem"; got != want {
+			t.Errorf("node %d has the certificate %s, want %s", i, got, want)
+		}
+	}
+}

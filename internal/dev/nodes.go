@@ -77,6 +77,9 @@ func nodesIn(base string) (n int, err error) {
 
 // nodeConfig returns the configuration of node i.
 func (o *Options) nodeConfig(i int) (*config.File, error) {
+	if err := o.makeTLS(); err != nil {
+		return nil, err
+	}
 	c := *o
 	c.Data = nodeDir(o.Data, i)
 	host, port, err := net.SplitHostPort(o.Listen)
@@ -299,10 +302,7 @@ func (g *group) region(ctx context.Context) (env clientenv.Env, err error) {
 		return env, err
 	}
 	if g.o.TLS {
-		env.CAFile = filepath.Join(n.Config().DataDir, "ca.pem")
-		if g.o.madeTLS != nil {
-			env.CAFile = g.o.madeTLS.CA
-		}
+		env.CAFile = g.o.madeTLS.CA
 	}
 	return env, nil
 }

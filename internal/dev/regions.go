@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/cluster"
-	"github.com/trentkms/trent/cmd/trent/devtls"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/clientenv"
@@ -119,15 +118,7 @@ func (o *Options) shareAcrossRegions() (err error) {
 		o.AccessKey, o.SecretKey = id, string(secret)
 		clear(secret)
 	}
-	if o.TLS {
-		host, _, err := net.SplitHostPort(o.Listen)
-		if err != nil {
-			return exit.Usage(fmt.Errorf("--listen: %w", err))
-		}
-		o.madeTLS, err = devtls.Make(o.Data, host)
-		return err
-	}
-	return nil
+	return o.makeTLS()
 }
 
 // regionSet are the regions of this process.

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -152,7 +153,21 @@ func decodeStrictly(text []byte, out any) error {
 
 func (k *seedKey) id() string { return strings.ToLower(k.KeyID + k.Metadata.KeyID) }
 
+// computed are the other members of KeyMetadata.
+var computed = strings.Fields(`AWSAccountId Arn CloudHsmClusterId CreationDate CurrentKeyMaterialId CustomKeyStoreId
+	CustomerMasterKeySpec DeletionDate Enabled EncapsulationAlgorithms EncryptionAlgorithms ExpirationModel
+	KeyAgreementAlgorithms KeyManager KeyState MacAlgorithms MultiRegion MultiRegionConfiguration
+	PendingDeletionWindowInDays SigningAlgorithms ValidTo XksKeyConfiguration`)
+
 func (k *seedKey) read() (*region.SeedKey, error) {
+	for _, name := range slices.Sorted(maps.Keys(k.Metadata.Computed)) {
+		if !slices.Contains(computed, name) {
+			return nil, fmt.Errorf("there is no field %q in Metadata; it has KeyId, Description, KeySpec, KeyUsage and Origin", name)
+		}
+	}
+	if spec, ok := k.Metadata.Computed["CustomerMasterKeySpec"].(string); ok && k.Metadata.KeySpec == "" {
+		k.Metadata.KeySpec = spec
+	}
 	out := &region.SeedKey{
 		ID: k.id(), Spec: shape.KeySpec(k.Metadata.KeySpec), Usage: shape.KeyUsageType(k.Metadata.KeyUsage), Origin: shape.OriginType(k.Metadata.Origin),
 		Description: k.Metadata.Description, Tags: k.Tags,

@@ -104,3 +104,15 @@ func TestSeedForms(t *testing.T) {
 		}
 	}
 }
+
+// A key must not silently become a symmetric one.
+func TestSpellingOfKeySpec(t *testing.T) {
+	const file = "Keys: [{KeyId: bc436485-5092-42b8-92a3-0aa8b93536dc, Metadata: {Enabled: true, KeyUsage: SIGN_VERIFY, NAME: RSA_2048}}]"
+	if _, err := parseSeed([]byte(strings.Replace(file, "NAME", "Keyspec", 1))); err == nil || !strings.Contains(err.Error(), `"Keyspec"`) {
+		t.Errorf("Keyspec: %v, want an error that names it", err)
+	}
+	seed, err := parseSeed([]byte(strings.Replace(file, "NAME", "CustomerMasterKeySpec", 1)))
+	if err != nil || seed.Keys[0].Spec != "RSA_2048" {
+		t.Errorf("CustomerMasterKeySpec: %+v, %v, want an RSA key", seed, err)
+	}
+}
