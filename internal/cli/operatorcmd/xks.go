@@ -101,7 +101,9 @@ func xksKeyCommand() *cobra.Command {
 			}
 			if cmd.Flags().Changed("use") {
 				list := []string{}
-				if use != "none" {
+				if use == "both" {
+					list = []string{"ENCRYPT", "DECRYPT"}
+				} else if use != "none" {
 					list = strings.Split(strings.ToUpper(use), ",")
 				}
 				in.Use = &list
