@@ -31,7 +31,7 @@ func (r *release) image(t target, binary string) error {
 	if err != nil {
 		return err
 	}
-	program, err := r.layer(func(p packer) error { return p.file("usr/local/bin/trent", 0o755, binary) })
+	program, err := r.layer(func(p packer) error { return p.program(binary) })
 	if err != nil {
 		return err
 	}
@@ -56,6 +56,22 @@ func (r *release) image(t target, binary string) error {
 		return err
 	}
 	return errors.Join(out.Close(), f.Close())
+}
+
+// program adds the program and the directories that it writes to: those of trent dev and of a node. A volume
+// that is mounted there takes their owner.
+func (p packer) program(binary string) error {
+	const user = 65532
+	for _, h := range []tar.Header{
+		{Name: "tmp/", Mode: 0o1777}, {Name: "trent-data/", Mode: 0o700, Uid: user, Gid: user},
+		{Name: "var/lib/trent/", Mode: 0o700, Uid: user, Gid: user},
+	} {
+		h.Typeflag, h.ModTime, h.Format = tar.TypeDir, p.made, tar.FormatPAX
+		if err := p.WriteHeader(&h); err != nil {
+			return err
+		}
+	}
+	return p.file("usr/local/bin/trent", 0o755, binary)
 }
 
 // blob is a part of an image; plain is the digest of a layer before it was compressed.

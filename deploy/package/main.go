@@ -89,11 +89,11 @@ func (r *release) make(t target) error {
 	if err != nil {
 		return err
 	}
+	if err := r.materials(t, binary); err != nil {
+		return err
+	}
 	if !t.cgo {
 		if err := r.archive(t, binary); err != nil {
-			return err
-		}
-		if err := r.materials(t, binary); err != nil {
 			return err
 		}
 	} else if err := r.packages(t, binary); err != nil {

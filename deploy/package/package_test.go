@@ -1,6 +1,7 @@
 package main
 
 import (
+	"archive/tar"
 	"bytes"
 	"os"
 	"os/exec"
@@ -131,5 +132,39 @@ func TestSignature(t *testing.T) {
 	}
 	if err := r.seal("nobody@trent.example"); err == nil {
 		t.Error("a key that does not exist has signed")
+	}
+}
+
+// TestMaterials: every build has its bills, which name Go's library as scanners do.
+func TestMaterials(t *testing.T) {
+	r := newTestRelease(t)
+	r.out = t.TempDir()
+	for cgo, end := range map[bool]string{false: "amd64", true: "amd64-pkcs11"} {
+		if err := r.materials(target{os: "linux", arch: "amd64", cgo: cgo}, os.Args[0]); err != nil {
+			t.Fatal(err)
+		}
+		for _, format := range []string{".cdx.json", ".spdx.json"} {
+			bill, err := os.ReadFile(filepath.Join(r.out, "trent-"+r.version+"-linux-"+end+format))
+			if err != nil || !bytes.Contains(bill, []byte(`"pkg:golang/stdlib@1.`)) {
+				t.Errorf("%s%s: %v, want a bill with pkg:golang/stdlib", end, format, err)
+			}
+		}
+	}
+}
+
+// TestWritableInImage: the image's user has a place for the data of trent dev.
+func TestWritableInImage(t *testing.T) {
+	var layer bytes.Buffer
+	if err := newPacker(&layer, newTestRelease(t).made).program("image.go"); err != nil {
+		t.Fatal(err)
+	}
+	for files := tar.NewReader(&layer); ; {
+		h, err := files.Next()
+		if err != nil {
+			t.Fatalf("%v, want a directory trent-data of user 65532", err)
+		}
+		if h.Name == "trent-data/" && h.Uid == 65532 && h.Mode == 0o700 {
+			return
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/CycloneDX/cyclonedx-go"
@@ -25,7 +26,8 @@ func (r *release) materials(t target, binary string) error {
 	if err != nil {
 		return err
 	}
-	parts := []part{{"std", info.GoVersion, "pkg:golang/std@" + info.GoVersion}}
+	version, _, _ := strings.Cut(info.GoVersion, " ")                                              // experiments follow it
+	parts := []part{{"stdlib", version, "pkg:golang/stdlib@" + strings.TrimPrefix(version, "go")}} // as scanners name it
 	for _, m := range info.Deps {
 		if m.Replace != nil {
 			m = m.Replace
@@ -33,6 +35,9 @@ func (r *release) materials(t target, binary string) error {
 		parts = append(parts, part{m.Path, m.Version, "pkg:golang/" + m.Path + "@" + m.Version})
 	}
 	name := fmt.Sprintf("trent-%s-%s-%s", r.version, t.os, t.arch)
+	if t.cgo {
+		name += "-pkcs11"
+	}
 	bom, err := r.cycloneDX(name, parts)
 	if err != nil {
 		return err

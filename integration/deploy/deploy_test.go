@@ -4,6 +4,7 @@ package deploy_test
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"debug/elf"
 	"encoding/json"
 	"fmt"
@@ -92,8 +93,9 @@ func render(t *testing.T, v map[string]any) []map[string]any {
 			err := all.ExecuteTemplate(&b, name, data)
 			return b.String(), err
 		},
-		"lookup": func(...string) map[string]any { return nil },
-		"int":    func(n int) int { return n },
+		"sha256sum": func(s string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(s))) },
+		"lookup":    func(...string) map[string]any { return nil },
+		"int":       func(n int) int { return n },
 		"until": func(n int) (list []int) {
 			for i := range n {
 				list = append(list, i)
@@ -172,6 +174,7 @@ var cases = []struct {
 }{
 	{"three nodes", nil, nil, 3},
 	{"one node with a certificate", map[string]any{"replicas": 1, "tlsSecret": "own"}, []string{"replicas=1", "tlsSecret=own"}, 1},
+	{"on OpenShift", map[string]any{"userID": 0}, []string{"userID=0"}, 3},
 	{"three nodes with TPMs", withTPM, []string{"tpm.enabled=true", "tpm.group=106", "tpm.pcrs={7}"}, 3},
 	{"five nodes with tokens", map[string]any{
 		"replicas": 5, "hsm": map[string]any{"kind": "pkcs11", "module": "/opt/hsm/lib.so", "token": "trent", "pinSecret": "trent-pin"},
@@ -194,6 +197,23 @@ func TestChartWithTPM(t *testing.T) {
 	}
 	if text := fmt.Sprint(pod); strings.Contains(text, "--pin-secret") || !strings.Contains(text, "supplementalGroups:[106]") {
 		t.Errorf("the pod is %s, want the device's group and no --pin-secret", text)
+	}
+}
+
+// TestChartInStrictClusters: what quotas, private registries and OpenShift ask of pods, and a restart for new settings.
+func TestChartInStrictClusters(t *testing.T) {
+	pod := func(change map[string]any) any {
+		return at(t, find(t, render(t, values(t, change)), "StatefulSet", "trent"), "spec", "template")
+	}
+	usual, changed := pod(nil), pod(map[string]any{"userID": 0, "clusterDomain": "k8s.example", "imagePullSecrets": []any{map[string]any{"name": "r"}}})
+	at(t, usual, "spec", "securityContext", "runAsUser")
+	at(t, usual, "spec", "initContainers", 0, "resources", "requests", "cpu")
+	at(t, changed, "spec", "imagePullSecrets", 0, "name")
+	if text := fmt.Sprint(changed); strings.Contains(text, "runAsUser") || strings.Contains(text, "fsGroup:") {
+		t.Errorf("with userID 0 the pod is %s, want no fixed user or group", text)
+	}
+	if path := []any{"metadata", "annotations", "checksum/config"}; at(t, usual, path...) == at(t, changed, path...) {
+		t.Error("another name in the certificate does not change the pod")
 	}
 }
 
@@ -320,7 +340,7 @@ func TestChartByHelm(t *testing.T) {
 	}
 }
 
-var buildStep = regexp.MustCompile(`(?m)^FROM source AS build-(\w+)\nARG VERSION=dev\nRUN (.*)$`)
+var buildStep = regexp.MustCompile(`(?m)^FROM source AS build-(\w+)\nARG VERSION=\w*\nRUN (.*)$`)
 
 // TestImage checks the syntax of the image's steps with the shell. TRENT_IMAGE=1 runs those that build, which takes minutes.
 func TestImage(t *testing.T) {

@@ -172,7 +172,7 @@ func (p *Plugin) Decrypt(ctx context.Context, r *api.DecryptRequest) (*api.Decry
 	defer cancel()
 	in := &kms.DecryptInput{CiphertextBlob: r.Ciphertext}
 	if key, _, _ := strings.Cut(r.KeyId, materialMark); key != "" {
-		in.KeyId = &key
+		in.KeyId = aws.String(p.here(key))
 	}
 	if text := r.Annotations[contextAnnotation]; text != nil {
 		if err := json.Unmarshal(text, &in.EncryptionContext); err != nil {
@@ -185,6 +185,18 @@ func (p *Plugin) Decrypt(ctx context.Context, r *api.DecryptRequest) (*api.Decry
 		return nil, refusal(err)
 	}
 	return &api.DecryptResponse{Plaintext: opened.Plaintext}, nil
+}
+
+// here returns the ARN that a multi-Region key has in the service's region. An API server has stored the ARN of
+// the region that encrypted.
+func (p *Plugin) here(key string) string {
+	parts := strings.SplitN(key, ":", 6)
+	client, ok := p.Service.(interface{ Options() kms.Options })
+	if !ok || len(parts) != 6 || !strings.HasPrefix(parts[5], "key/mrk-") {
+		return key
+	}
+	parts[3] = client.Options().Region
+	return strings.Join(parts, ":")
 }
 
 // inTime ends a little before the caller stops waiting, so that the caller receives the cause and not just a timeout.

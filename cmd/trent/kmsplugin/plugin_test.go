@@ -277,3 +277,19 @@ func TestClient(t *testing.T) {
 		}
 	}
 }
+
+// replica is the key service of another region.
+type replica struct{ stand }
+
+func (*replica) Options() kms.Options { return kms.Options{Region: "eu-west-1"} }
+
+func TestDecryptThroughReplica(t *testing.T) {
+	const there, here = "arn:aws:kms:us-east-1:111122223333:key/", "arn:aws:kms:eu-west-1:111122223333:key/"
+	s := &replica{}
+	for stored, want := range map[string]string{there + "mrk-1": here + "mrk-1", there + "1234": there + "1234"} {
+		r := &api.DecryptRequest{KeyId: stored + "#m", Ciphertext: append(s.head(want, "m", nil), "seed"...)}
+		if _, err := newPlugin(s).Decrypt(t.Context(), r); err != nil {
+			t.Errorf("Decrypt of what %s has sealed: %v, want it opened with %s", stored, err, want)
+		}
+	}
+}

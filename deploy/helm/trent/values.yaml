@@ -8,6 +8,14 @@ image:
   repository: localhost/trent
   tag: "0.3.0"
   pullPolicy: IfNotPresent
+# Secrets for a private registry, such as [{name: registry}].
+imagePullSecrets: []
+
+# The user and group of the pods. Set it to 0 on OpenShift, which assigns them itself.
+userID: 65532
+
+# The cluster's DNS domain, for the certificate of the service.
+clusterDomain: cluster.local
 
 region: eu-central-1
 account: "111122223333"

@@ -7,6 +7,8 @@ metadata:
     app.kubernetes.io/instance: {{ .Release.Name }}
 data:
   node.hcl: |
+{{- include "trent.config" . }}
+{{- define "trent.config" }}
     region   = "{{ .Values.region }}"
     account  = "{{ .Values.account }}"
     data_dir = "/var/lib/trent"
@@ -32,7 +34,7 @@ data:
       tls_cert_file = "/etc/trent/tls/tls.crt"
       tls_key_file  = "/etc/trent/tls/tls.key"
       {{- else }}
-      tls_names     = ["{{ .Release.Name }}.{{ .Release.Namespace }}.svc", "{{ .Release.Name }}.{{ .Release.Namespace }}", "{{ .Release.Name }}"]
+      tls_names     = ["{{ .Release.Name }}.{{ .Release.Namespace }}.svc", "{{ .Release.Name }}.{{ .Release.Namespace }}", "{{ .Release.Name }}", "{{ .Release.Name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}"]
       {{- end }}
     }
 
@@ -55,3 +57,4 @@ data:
     log {
       format = "json"
     }
+{{- end }}

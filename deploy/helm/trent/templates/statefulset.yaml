@@ -23,15 +23,21 @@ spec:
       labels:
         app.kubernetes.io/name: trent
         app.kubernetes.io/instance: {{ .Release.Name }}
+      annotations:
+        # A node reads its settings when it starts: new ones replace the pods, one at a time.
+        checksum/config: "{{ include "trent.config" . | sha256sum }}"
     spec:
+      imagePullSecrets: {{ .Values.imagePullSecrets | toJson }}
       serviceAccountName: {{ .Release.Name }}
       automountServiceAccountToken: false # the node itself does not use the Kubernetes API
       terminationGracePeriodSeconds: 90
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
+        {{- with int .Values.userID }}
+        runAsUser: {{ . }}
+        runAsGroup: {{ . }}
+        fsGroup: {{ . }}
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         {{- if and .Values.tpm.enabled .Values.tpm.group }}
         supplementalGroups: [{{ int .Values.tpm.group }}]
@@ -74,8 +80,15 @@ spec:
             - name: TRENT_ADVERTISE
               value: "$(POD_NAME).{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc:7602"
           {{- if and .Values.tpm.enabled .Values.tpm.resource }}
-          resources:
-            limits: { "{{ .Values.tpm.resource }}": 1 }
+          resources: &resources
+            requests: {{ index .Values.resources "requests" | toJson }}
+            limits:
+              "{{ .Values.tpm.resource }}": 1
+              {{- range $name, $limit := index .Values.resources "limits" }}
+              "{{ $name }}": {{ $limit | toJson }}
+              {{- end }}
+          {{- else }}
+          resources: &resources {{ .Values.resources | toJson }}
           {{- end }}
           securityContext: &confined
             allowPrivilegeEscalation: false
@@ -118,17 +131,7 @@ spec:
             periodSeconds: 1
             timeoutSeconds: 3
             failureThreshold: 2
-          {{- if and .Values.tpm.enabled .Values.tpm.resource }}
-          resources:
-            requests: {{ index .Values.resources "requests" | toJson }}
-            limits:
-              "{{ .Values.tpm.resource }}": 1
-              {{- range $name, $limit := index .Values.resources "limits" }}
-              "{{ $name }}": {{ $limit | toJson }}
-              {{- end }}
-          {{- else }}
-          resources: {{ .Values.resources | toJson }}
-          {{- end }}
+          resources: *resources
           securityContext: *confined
           volumeMounts:
             - { name: data, mountPath: /var/lib/trent }
