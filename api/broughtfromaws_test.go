@@ -315,9 +315,12 @@ func answersOfIAM(t *testing.T, l *grantLab) {
 	if got := testutil.Must(c.GetRole(ctx, &iam.GetRoleInput{RoleName: name}))(t).Role.RoleLastUsed; got.LastUsedDate == nil || *got.Region != "us-east-1" {
 		t.Errorf("used: %+v", got)
 	}
-	for _, arn := range []string{"arn:aws:iam::aws:policyReadOnlyAccess", "not an ARN at all, but long"} {
+	for arn, want := range map[string]string{
+		"arn:aws:iam::aws:policyReadOnlyAccess": "ARN arn:aws:iam::aws:policyReadOnlyAccess is not valid.",
+		"not an ARN at all, but long":           "Invalid ARN:  Could not be parsed!",
+	} {
 		_, err := c.AttachRolePolicy(ctx, &iam.AttachRolePolicyInput{RoleName: name, PolicyArn: &arn})
-		wantFailure(t, arn, err, "ValidationError: ARN "+arn+" is not valid.")
+		wantFailure(t, arn, err, "ValidationError: "+want)
 	}
 	_, err := c.AttachRolePolicy(ctx, &iam.AttachRolePolicyInput{RoleName: name, PolicyArn: aws.String("arn:aws:iam::aws:policy/NoSuchPolicy")})
 	wantFailure(t, "no policy", err, "NoSuchEntity: Policy arn:aws:iam::aws:policy/NoSuchPolicy does not exist or is not attachable.")

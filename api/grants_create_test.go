@@ -161,7 +161,7 @@ func TestCreateGrantRefusals(t *testing.T) {
 		"group": {func(in *kms.CreateGrantInput) {
 			in.GranteePrincipal = aws.String("arn:aws:iam::" + partner + ":group/g")
 		}, badPrincipal("arn:aws:iam::" + partner + ":group/g")},
-		"service": {func(in *kms.CreateGrantInput) { in.GranteePrincipal = aws.String("s3.amazonaws.com") }, badPrincipal("s3.amazonaws.com")},
+		"service": {func(in *kms.CreateGrantInput) { in.GranteePrincipal = aws.String("none.amazonaws.com") }, badPrincipal("none.amazonaws.com")},
 		"unknown user": {func(in *kms.CreateGrantInput) {
 			in.GranteePrincipal = aws.String("arn:aws:iam::" + partner + ":user/u")
 		}, badPrincipal("arn:aws:iam::" + partner + ":user/u")},

@@ -85,6 +85,7 @@ func TestIdentityTranscript(t *testing.T) {
 			for _, m := range xmlLeaf.FindAllStringSubmatch(answer, -1) {
 				known[m[1]] = m[2]
 			}
+			answer = taskID.ReplaceAllString(answer, "/…</DeletionTaskId>")
 			if brief := briefAnswer(strings.NewReplacer(known["keyId"], "…", strings.ReplaceAll(known["keySet"], `"`, "&#34;"), "…").Replace(answer)); brief != "" {
 				got.WriteString("\t" + brief + "\n")
 			}
@@ -103,6 +104,8 @@ func TestIdentityTranscript(t *testing.T) {
 		}
 	}
 }
+
+var taskID = regexp.MustCompile(`/[0-9a-f-]{36}</DeletionTaskId>`)
 
 func formOfWords(words []string) url.Values {
 	form := url.Values{"Action": {words[0]}}

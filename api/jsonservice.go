@@ -45,6 +45,16 @@ func (o ownLedger) Lease(_ context.Context, a throttle.Ask) (throttle.Grant, err
 // Nodes implements throttle.Lessor.
 func (ownLedger) Nodes() int { return 1 }
 
+// operationOf returns the operation that a target names, if it is of this service. Some SDKs leave out the
+// namespace that stands before the service's name.
+func (s *jsonService) operationOf(target string) (string, bool) {
+	if name, ok := strings.CutPrefix(target, s.Target); ok {
+		return name, true
+	}
+	namespace := strings.LastIndexByte(strings.TrimSuffix(s.Target, "."), '.') + 1
+	return strings.CutPrefix(target, s.Target[namespace:])
+}
+
 // jsonServiceOf is the service that a request's target names, nil for KMS.
 func (s *Server) jsonServiceOf(r *http.Request) *jsonService {
 	t := r.Header["X-Amz-Target"]
@@ -52,7 +62,7 @@ func (s *Server) jsonServiceOf(r *http.Request) *jsonService {
 		return nil
 	}
 	for _, api := range s.services {
-		if strings.HasPrefix(t[0], api.Target) {
+		if _, ok := api.operationOf(t[0]); ok {
 			return api
 		}
 	}
@@ -70,7 +80,7 @@ type jsonExchange struct {
 
 // Decode implements pipeline.Protocol.
 func (x *jsonExchange) Decode(_ context.Context, r *pipeline.Request) (_ pipeline.Operation, err error) {
-	name := strings.TrimPrefix(x.r.Header.Get("X-Amz-Target"), x.api.Target)
+	name, _ := x.api.operationOf(x.r.Header.Get("X-Amz-Target"))
 	if x.op = x.api.Operations[name]; x.op == nil {
 		return nil, fault.New(fault.UnknownOperationException, "")
 	}

@@ -152,7 +152,11 @@ func (s *Server) HandlerVia(via *Endpoint) http.Handler {
 		r.Path(strings.TrimSuffix(console.Prefix, "/")).Handler(via.Console)
 		r.PathPrefix(console.Prefix).Handler(via.Console.Over(d))
 	}
-	r.NotFoundHandler = http.HandlerFunc(unknownPath)
+	r.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !s.refuseLacking(w, r) {
+			unknownPath(w, r)
+		}
+	})
 	r.MethodNotAllowedHandler = http.HandlerFunc(unknownPath)
 	return d
 }
@@ -167,6 +171,13 @@ type direct struct {
 
 // ServeHTTP implements http.Handler.
 func (d direct) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == "//" && r.URL.RawPath == "" { // Vault signs "/" and sends this; AWS takes them for the same
+		r = r.Clone(r.Context())
+		r.URL.Path = "/"
+	}
+	if r.URL.Path == "/" && !strings.HasPrefix(firstOf(r.Header, "X-Amz-Target"), targetPrefix) && d.server.refuseLacking(w, r) {
+		return
+	}
 	if r.Method == http.MethodPost && r.URL.Path == "/" {
 		d.server.serve(w, r, d.via)
 		return

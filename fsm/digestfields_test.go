@@ -46,11 +46,12 @@ func TestDigestsCoverEveryField(t *testing.T) {
 
 	// A principal is its unique id if it has one, and else its ARN. RoleID cannot be added without a new command:
 	// applying a grant compares fingerprints.
-	notAsked := []string{"ID", "IssuingAccount", "CreatedAt", "Parent", "Version", "Grantee.RoleID", "Retiring.RoleID"}
+	notAsked := []string{"ID", "IssuingAccount", "CreatedAt", "Parent", "Version", "Grantee.RoleID", "Retiring.RoleID",
+		"Grantee.Plain", "Retiring.Plain"}
 	fieldtest.Covers(t, (*Grant).bySame, append(notAsked, "Grantee.ARN", "Retiring.ARN")...)
 	fieldtest.Covers(t, func(p *GrantPrincipal) []byte {
 		return (&Grant{Name: "n", Grantee: GrantPrincipal{ARN: p.ARN}}).bySame()
-	}, "UniqueID", "RoleID")
+	}, "UniqueID", "RoleID", "Plain")
 
 	// Each region wraps a session key under its own domain key.
 	fieldtest.Covers(t, func(s *struct{ Keys []SessionKey }) uint64 { return SessionKeysDigest(s.Keys) }, "Keys.Domain", "Keys.Blob")

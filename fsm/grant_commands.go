@@ -38,6 +38,9 @@ type GrantPrincipal struct {
 	UniqueID string `cbor:"2,keyasint,omitempty"`
 	// RoleID is the unique id of the role that a role session belongs to: a later role of the same name is another one.
 	RoleID string `cbor:"3,keyasint,omitempty"`
+	// Plain says that a service was named in GranteePrincipal or RetiringPrincipal, not in the members for
+	// services. From LevelPlainServices on.
+	Plain bool `cbor:"4,keyasint,omitempty"`
 }
 
 // CreateGrant adds a grant whose id must be new, within the key's quota, to a key that is enabled. A named grant that
@@ -154,6 +157,9 @@ func checkGrantID(id string) error {
 func (c *CreateGrant) check() error {
 	if c.Grant.SourceARN != "" {
 		return errors.New("a grant with a source ARN takes a command of its own")
+	}
+	if c.Grant.plain() {
+		return errPlainService
 	}
 	return c.Grant.check(initialGrantOps)
 }

@@ -22,7 +22,7 @@ func (CreateServiceGrant) Kind() Kind { return KindCreateServiceGrant }
 
 // NewGrant is the command that adds a grant: the one that the oldest version can read.
 func NewGrant(g Grant) Body {
-	if g.Operations&GrantSecretOps != 0 {
+	if g.Operations&GrantSecretOps != 0 || g.plain() {
 		return &CreateSecretGrant{g}
 	}
 	if g.initial() {
@@ -30,6 +30,14 @@ func NewGrant(g Grant) Body {
 	}
 	return &CreateServiceGrant{g}
 }
+
+// LevelPlainServices is the feature level of GrantPrincipal.Plain. Such grants share CreateSecretGrant, the
+// command of that level.
+const LevelPlainServices = LevelSecrets
+
+var errPlainService = errors.New("a grant that names a service as a plain principal takes a later command")
+
+func (g *Grant) plain() bool { return g.Grantee.Plain || g.Retiring != nil && g.Retiring.Plain }
 
 // initial reports whether every version can read the grant.
 func (g *Grant) initial() bool {
@@ -42,6 +50,9 @@ func (p *GrantPrincipal) Service() bool { return !strings.HasPrefix(p.ARN, "arn:
 func (c *CreateServiceGrant) check() error {
 	if len(c.Grant.SourceARN) > maxARN {
 		return errors.New("the source ARN of a grant is too long")
+	}
+	if c.Grant.plain() {
+		return errPlainService
 	}
 	return c.Grant.check(keyGrantOps)
 }

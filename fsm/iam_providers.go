@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
 )
 
 // OIDCProvider is an OpenID Connect provider of an account: an issuer of tokens whose bearers may assume roles of the account. It
@@ -29,6 +30,17 @@ type OIDCProvider struct {
 
 // LevelProviders is the feature level that introduced OpenID Connect providers.
 const LevelProviders = 2
+
+// LevelParties is the feature level from which on new providers have an ID that begins with PartyPrefix.
+// The ID tells the rule because it needs no new field: regions that follow this one may be older.
+const (
+	LevelParties = 14
+	PartyPrefix  = "OIDP"
+)
+
+// ByParty reports whether a token's azp, if it has one, counts as its audience, as in AWS. Providers that
+// were registered before LevelParties go by aud.
+func (p *OIDCProvider) ByParty() bool { return strings.HasPrefix(p.ID, PartyPrefix) }
 
 // Bounds of a provider, IAM's.
 const (

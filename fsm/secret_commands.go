@@ -73,7 +73,7 @@ type PurgeSecrets struct {
 	Key KeyRef `cbor:"1,keyasint"`
 }
 
-// CreateSecretGrant is CreateGrant for a grant with operations on secrets.
+// CreateSecretGrant is CreateGrant for a grant with operations on secrets, or with a GrantPrincipal.Plain.
 type CreateSecretGrant struct {
 	Grant Grant `cbor:"1,keyasint"`
 }

@@ -18,8 +18,8 @@ func goldenSecretBodies() []Body {
 		&EraseSecret{ref, 1, 2, 1008},
 		&PurgeSecrets{ref},
 		&CreateSecretGrant{Grant{
-			ID: grantID(1), Account: ref.Account, KeyID: ref.ID, Grantee: GrantPrincipal{"arn:aws:iam::111122223333:user/u", "AIDA1", "AROA1"},
-			Retiring: &GrantPrincipal{"arn:aws:iam::111122223333:user/v", "AIDA2", "AROA2"}, Operations: GrantOpNamed("secrets:GetSecretValue"),
+			ID: grantID(1), Account: ref.Account, KeyID: ref.ID, Grantee: GrantPrincipal{"arn:aws:iam::111122223333:user/u", "AIDA1", "AROA1", false},
+			Retiring: &GrantPrincipal{"arn:aws:iam::111122223333:user/v", "AIDA2", "AROA2", false}, Operations: GrantOpNamed("secrets:GetSecretValue"),
 			Constraint: &GrantConstraint{ConstraintEquals, []Pair{{"SecretId", "id"}}}, Name: "n", IssuingAccount: ref.Account,
 			CreatedAt: 1016, Parent: grantID(2), Version: 16, SourceARN: "arn:aws:s3::111122223333:b",
 		}},

@@ -35,7 +35,7 @@ func TestHTTP(t *testing.T) {
 	for _, tc := range []struct{ what, method, path, contentType string }{
 		{"GET", http.MethodGet, "/", contentTypeJSON}, {"PUT", http.MethodPut, "/", contentTypeJSON}, {"DELETE", http.MethodDelete, "/", contentTypeJSON},
 		{"OPTIONS", http.MethodOptions, "/", contentTypeJSON}, {"PATCH", http.MethodPatch, "/", contentTypeJSON},
-		{"another path", http.MethodPost, "/kms", contentTypeJSON}, {"two slashes", http.MethodPost, "//", contentTypeJSON},
+		{"another path", http.MethodPost, "/kms", contentTypeJSON}, {"slashes before a path", http.MethodPost, "//kms", contentTypeJSON},
 		{"dots", http.MethodPost, "/../", contentTypeJSON}, {"an escaped slash", http.MethodPost, "/%2F", contentTypeJSON},
 		{"another version", http.MethodPost, "/", "application/x-amz-json-1.0"}, {"plain JSON", http.MethodPost, "/", "application/json"},
 		{"no type", http.MethodPost, "/", ""},

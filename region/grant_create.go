@@ -3,6 +3,7 @@ package region
 import (
 	"context"
 	"encoding/hex"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/trentkms/trent/fsm"
@@ -112,13 +113,14 @@ func (in *CreateGrantInput) Check() error {
 }
 
 // oneOf checks a pair of members that name a principal or a service: never both, and at least one if required.
+// The member for principals takes services too: older clients, such as Terraform, have no other.
 func oneOf(who string, principal, service shape.Opt[string], needed bool) error {
 	switch {
 	case principal.Set && service.Set:
 		return fault.New(fault.ValidationException, "Specify either %[1]sPrincipal or %[1]sServicePrincipal, but not both.", who)
 	case needed && !principal.Set && !service.Set:
 		return fault.New(fault.ValidationException, "Specify either %[1]sPrincipal or %[1]sServicePrincipal.", who)
-	case principal.Set:
+	case principal.Set && !strings.HasSuffix(principal.Value, ServiceSuffix) || strings.HasPrefix(principal.Value, arn.Prefix):
 		return checkGrantPrincipal(principal.Value)
 	}
 	return nil
@@ -167,7 +169,9 @@ func (in *CreateGrantInput) grant() *fsm.Grant {
 	}
 	if name := in.RetiringPrincipal.Value + in.RetiringServicePrincipal.Value; name != "" {
 		g.Retiring = &fsm.GrantPrincipal{ARN: name}
+		g.Retiring.Plain = in.RetiringPrincipal.Set && g.Retiring.Service()
 	}
+	g.Grantee.Plain = in.GranteePrincipal.Set && g.Grantee.Service()
 	return g
 }
 
@@ -227,15 +231,18 @@ func (s *Service) newGrant(c *Call, in *CreateGrantInput) (*fsm.Grant, error) {
 		return nil, fault.New(fault.ValidationException,
 			"Encryption context constraints are only valid in grants on symmetric encryption keys.")
 	}
-	var err error
-	if g.Grantee, err = s.grantPrincipal(c.State, g.Grantee.ARN); err != nil {
+	grantee, err := s.grantPrincipal(c.State, g.Grantee.ARN)
+	if err != nil {
 		return nil, err
 	}
+	grantee.Plain = g.Grantee.Plain
+	g.Grantee = grantee
 	if g.Retiring != nil {
 		retiring, err := s.grantPrincipal(c.State, g.Retiring.ARN)
 		if err != nil {
 			return nil, err
 		}
+		retiring.Plain = g.Retiring.Plain
 		g.Retiring = &retiring
 	}
 	g.Account, g.KeyID = k.Account, k.ID

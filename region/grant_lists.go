@@ -164,7 +164,7 @@ func (s *Service) grantEntry(c *Call, g *fsm.Grant) GrantListEntry {
 
 // principalNames is what lists show for a principal of a grant: a principal or a service.
 func (s *Service) principalNames(st *fsm.State, p *fsm.GrantPrincipal) (principal, service shape.Opt[string]) {
-	if p.Service() {
+	if p.Service() && !p.Plain {
 		return principal, shape.Some(p.ARN)
 	}
 	return shape.Some(s.principalName(st, p)), service
@@ -213,7 +213,11 @@ func (in *ListRetirableGrantsInput) principal() string {
 
 // Check implements Checker.
 func (in *ListRetirableGrantsInput) Check() error {
-	return oneOf("Retiring", in.RetiringPrincipal, in.RetiringServicePrincipal, true)
+	err := oneOf("Retiring", in.RetiringPrincipal, in.RetiringServicePrincipal, true)
+	if err == nil && in.RetiringPrincipal.Set {
+		return checkGrantPrincipal(in.RetiringPrincipal.Value) // a service's grants are of many accounts
+	}
+	return err
 }
 
 // Resolve needs kms:ListRetirableGrants on the principal, which must be of the caller's account. Services ask for themselves alone.

@@ -2,7 +2,10 @@ package region
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/base32"
+	"errors"
+	"net"
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
@@ -160,6 +163,16 @@ type IAMTag struct {
 
 // ProviderPrefix begins the resource in the ARN of an OpenID Connect provider.
 const ProviderPrefix = "oidc-provider/"
+
+// Reach is xks.Client.Reach of the node: how an account reaches a host that its identity provider names.
+func (s *Service) Reach(account, host string) (func(context.Context, string, string) (net.Conn, error), *x509.CertPool) {
+	if s.cfg.ExternalStores == nil {
+		return func(context.Context, string, string) (net.Conn, error) {
+			return nil, errors.New("this node connects to no host that a tenant names")
+		}, nil
+	}
+	return s.cfg.ExternalStores.Reach(account, host)
+}
 
 // ProviderARN is the ARN of an OpenID Connect provider.
 func (s *Service) ProviderARN(p *fsm.OIDCProvider) string {

@@ -2,6 +2,7 @@ package region
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,10 @@ const (
 	maxTags           = 50
 )
 
+// tagText matches the key or value of a new tag. Earlier releases stored any text: such tags stay, reach
+// other regions, and can be removed.
+var tagText = regexp.MustCompile(`^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$`)
+
 // checkTags holds the rules of a list of tags in a request.
 func checkTags(tags []Tag) error {
 	if len(tags) > maxTags {
@@ -30,6 +35,9 @@ func checkTags(tags []Tag) error {
 	for _, t := range tags {
 		if ReservedTag(t.TagKey) {
 			return fault.ReservedTag()
+		}
+		if !tagText.MatchString(t.TagKey) || !tagText.MatchString(t.TagValue) {
+			return fault.InvalidTag()
 		}
 		if seen[t.TagKey] {
 			return fault.DuplicateTags()

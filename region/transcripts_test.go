@@ -675,7 +675,7 @@ func TestRecoveryTranscript(t *testing.T) {
 		CreateKey {"Tags":[{"TagKey":"_custom_id_","TagValue":"x"}]}
 		CreateKey {"Tags":[{"TagKey":"_custom_id_","TagValue":"AAAAAAAA-2222-3333-4444-888888888888"}]}
 		CreateKey {"Tags":[{"TagKey":"_custom_id_","TagValue":"11111111-2222-3333-4444-999999999999"}],"MultiRegion":true}
-		CreateKey {"Tags":[{"TagKey":"_custom_key_material_","TagValue":"?"}]}
+		CreateKey {"Tags":[{"TagKey":"_custom_key_material_","TagValue":"@"}]}
 		CreateKey {"Tags":[{"TagKey":"_custom_key_material_","TagValue":"aGVsbG8="}]}
 		ListResourceTags {"KeyId":"11111111-2222-3333-4444-888888888888"}
 		Encrypt {"KeyId":"11111111-2222-3333-4444-888888888888","Plaintext":"aGVsbG8="}

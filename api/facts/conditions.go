@@ -143,9 +143,9 @@ func ofGrant(k *policy.Key, g *fsm.Grant) policy.Values {
 	return policy.Absent()
 }
 
-// principalOf is a principal of a grant for the condition key of its sort: services have keys of their own.
+// principalOf is a principal of a grant for the condition key of the member that named it.
 func principalOf(p *fsm.GrantPrincipal, service bool) policy.Values {
-	if p == nil || p.Service() != service {
+	if p == nil || (p.Service() && !p.Plain) != service {
 		return policy.Absent()
 	}
 	return policy.One(p.ARN)

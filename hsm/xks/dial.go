@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -66,6 +67,26 @@ func (c *Client) dial(ctx context.Context, host string) (net.Conn, error) {
 	if r := c.route(host); r != nil {
 		return c.cfg.Dial(ctx, "tcp", r.Address)
 	}
+	return c.dialPublic(ctx, host, 443)
+}
+
+// Reach lets an account reach another server than a proxy by the same rule: by the operator's route to the
+// host, if it admits the account, or else at a public address. roots are the route's, nil for the system's.
+func (c *Client) Reach(account, host string) (dial func(context.Context, string, string) (net.Conn, error), roots *x509.CertPool) {
+	if r := c.route(host); r != nil && r.Admits(account) {
+		return func(ctx context.Context, _, _ string) (net.Conn, error) { return c.cfg.Dial(ctx, "tcp", r.Address) }, r.Roots
+	}
+	return func(ctx context.Context, _, address string) (net.Conn, error) {
+		_, text, _ := net.SplitHostPort(address) // without a port, the next step fails
+		port, err := strconv.ParseUint(text, 10, 16)
+		if err != nil {
+			return nil, err
+		}
+		return c.dialPublic(ctx, host, uint16(port))
+	}, nil
+}
+
+func (c *Client) dialPublic(ctx context.Context, host string, port uint16) (net.Conn, error) {
 	addresses, err := c.cfg.Lookup(ctx, host)
 	if err != nil {
 		return nil, err
@@ -76,7 +97,7 @@ func (c *Client) dial(ctx context.Context, host string) (net.Conn, error) {
 			continue
 		}
 		var conn net.Conn
-		if conn, err = c.cfg.Dial(ctx, "tcp", netip.AddrPortFrom(a.Unmap(), 443).String()); err == nil {
+		if conn, err = c.cfg.Dial(ctx, "tcp", netip.AddrPortFrom(a.Unmap(), port).String()); err == nil {
 			return conn, nil
 		}
 	}

@@ -45,10 +45,12 @@ type known struct {
 
 // New makes the authenticator of a node.
 func New(s *region.Service, log *slog.Logger) *Authenticator {
+	source := oidc.NewSource(nil)
+	source.Elsewhere = s.Reach
 	return &Authenticator{
 		service: s, keys: sigv4.NewKeyCache[*fsm.AccessKey](keyCacheSize),
 		callers: cache.New[string, known](cache.Shared, "callers"), sessions: newSessionCache(),
-		bearers: bearers{service: s, log: log, source: oidc.NewSource(nil)},
+		bearers: bearers{service: s, log: log, source: source},
 	}
 }
 

@@ -48,7 +48,11 @@ func (b *bearers) Bearer(ctx context.Context, c *region.Call, account string, se
 	if err := b.verify(ctx, p, token); err != nil {
 		return nil, b.refuse(p, err)
 	}
-	claims, err := token.Check("https://"+p.URL, p.ClientIDs, c.Now)
+	check := token.Check
+	if p.ByParty() {
+		check = token.CheckParty
+	}
+	claims, err := check("https://"+p.URL, p.ClientIDs, c.Now)
 	if err != nil {
 		return nil, b.refuse(p, err)
 	}

@@ -14,6 +14,7 @@ type ProviderDetail struct {
 	ClientIDs   []string    `xml:"ClientIDList>member"`
 	Thumbprints []string    `xml:"ThumbprintList>member"`
 	KeySet      string      `xml:"OfflineKeySet"`
+	IgnoresAzp  bool        `xml:"IgnoresAzp"`
 	Tags        []tagDetail `xml:"Tags>member"`
 }
 

@@ -59,6 +59,9 @@ func DuplicateTags() *Error { return New(TagException, "Duplicate tag keys") }
 // TooManyTags is for more than 50 tags on a key.
 func TooManyTags() *Error { return New(TagException, "Too many tags") }
 
+// InvalidTag is for a tag with a character that tags cannot have.
+func InvalidTag() *Error { return New(TagException, "Invalid tag") }
+
 // ReservedTag is for tag keys that begin with aws: in any letter case.
 func ReservedTag() *Error {
 	return New(TagException, "Tags beginning with aws: are reserved")

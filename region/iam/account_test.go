@@ -103,8 +103,11 @@ func show(v reflect.Value) string {
 }
 
 func shorten(s string) string {
+	s = taskID.ReplaceAllString(s, "/…")
 	return padding.ReplaceAllString(unique.ReplaceAllString(s, "$1…"), "x…")
 }
+
+var taskID = regexp.MustCompile(`/[0-9a-f-]{36}\b`)
 
 var padding = regexp.MustCompile(`x{9,}`)
 

@@ -3,16 +3,23 @@ package iam
 import (
 	"errors"
 
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/iamfault"
 	"github.com/trentkms/trent/region/policy"
 )
 
+// levelPolicyIDs is the feature level from which on all nodes read the policy of an identity that has an Id.
+const levelPolicyIDs = 14
+
 // checkPolicy validates the new policy of an identity or session.
-func checkPolicy(document string, kind policy.Kind) (*policy.Policy, error) {
+func checkPolicy(st *fsm.State, document string, kind policy.Kind) (*policy.Policy, error) {
 	doc, err := policy.Parse(document, kind)
 	if err != nil {
 		return nil, identityPolicyFault(err)
+	}
+	if doc.ID() != "" && kind != policy.TrustPolicy && st.FeatureLevel() < levelPolicyIDs {
+		return nil, iamfault.MalformedPolicyDocument("This policy can have an Id once all nodes are upgraded. Remove it.")
 	}
 	return doc, nil
 }

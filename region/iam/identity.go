@@ -109,6 +109,11 @@ func (s Service) changeIdentity(ctx context.Context, c *region.Call, i *fsm.Iden
 	if ServiceLinked(i) {
 		return nil, unmodifiable(i)
 	}
+	return s.labelIdentity(ctx, c, i, change)
+}
+
+// labelIdentity is changeIdentity for tags and the description, which a service-linked role takes too.
+func (s Service) labelIdentity(ctx context.Context, c *region.Call, i *fsm.Identity, change func(*fsm.Identity)) (*region.None, error) {
 	next := *i
 	change(&next)
 	if _, err := s.putIdentity(ctx, c, i, next, nil); err != nil {

@@ -32,7 +32,7 @@ func TagIdentity[N Named[N]](s Service, ctx context.Context, c *region.Call, in 
 	if err != nil {
 		return nil, err
 	}
-	return s.changeIdentity(ctx, c, i, func(n *fsm.Identity) { n.Tags = tags })
+	return s.labelIdentity(ctx, c, i, func(n *fsm.Identity) { n.Tags = tags })
 }
 
 // UntagIdentityInput removes tags of a user or role.
@@ -52,7 +52,7 @@ func UntagIdentity[N Named[N]](s Service, ctx context.Context, c *region.Call, i
 	if err != nil {
 		return nil, err
 	}
-	return s.changeIdentity(ctx, c, i, func(n *fsm.Identity) { n.Tags = without(n.Tags, in.TagKeys) })
+	return s.labelIdentity(ctx, c, i, func(n *fsm.Identity) { n.Tags = without(n.Tags, in.TagKeys) })
 }
 
 // ListIdentityTags lists the tags of a user or role.

@@ -50,6 +50,8 @@ type PolicyVersion struct {
 func (s Service) attachable(c *region.Call, arn string) (string, error) {
 	m, ok := s.FindPolicy(c.State, c.Caller.Account, arn)
 	switch {
+	case !ok && !strings.HasPrefix(arn, "arn:"):
+		return "", iamfault.ValidationError("Invalid ARN:  Could not be parsed!")
 	case !ok && !s.policyARN(arn):
 		return "", iamfault.ValidationError("ARN %s is not valid.", arn)
 	case !ok:
@@ -174,7 +176,7 @@ func (s Service) CreatePolicy(ctx context.Context, c *region.Call, in *CreatePol
 	if c.State.ManagedPolicyNamed(account, in.PolicyName) != nil {
 		return nil, iamfault.EntityAlreadyExists("A policy called %s already exists. Duplicate names are not allowed.", in.PolicyName)
 	}
-	if err := checkVersion(in.PolicyDocument); err != nil {
+	if err := checkVersion(c, in.PolicyDocument); err != nil {
 		return nil, err
 	}
 	p := fsm.ManagedPolicy{
@@ -200,11 +202,11 @@ func (s Service) CreatePolicy(ctx context.Context, c *region.Call, in *CreatePol
 	return out, nil
 }
 
-func checkVersion(document string) error {
+func checkVersion(c *region.Call, document string) error {
 	if err := checkDocumentSize(document, managedLimit, "PolicySize"); err != nil {
 		return err
 	}
-	_, err := checkPolicy(document, policy.Boundary)
+	_, err := checkPolicy(c.State, document, policy.Boundary)
 	return err
 }
 

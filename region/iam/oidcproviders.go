@@ -107,7 +107,11 @@ func (s Service) CreateProvider(ctx context.Context, c *region.Call, in *CreateP
 	if p.Tags, err = iamTags(in.Tags); err != nil {
 		return nil, err
 	}
-	if p.ID, err = s.NewUniqueID(ctx, "OIDC"); err != nil {
+	prefix := fsm.PartyPrefix
+	if c.State.FeatureLevel() < fsm.LevelParties {
+		prefix = "OIDC"
+	}
+	if p.ID, err = s.NewUniqueID(ctx, prefix); err != nil {
 		return nil, err
 	}
 	out := &CreateProviderOutput{ARN: s.ProviderARN(&p), Tags: showTags(p.Tags)}
@@ -164,6 +168,8 @@ type ProviderOutput struct {
 	Tags           []region.IAMTag `wire:"Tags"`
 	// OfflineKeySet is the key set that was put, absent if keys are fetched: an addition of this service.
 	OfflineKeySet shape.Opt[string] `wire:"OfflineKeySet"`
+	// IgnoresAzp is there if the provider goes by the rule of release 0.2.0: an addition too.
+	IgnoresAzp shape.Opt[bool] `wire:"IgnoresAzp"`
 }
 
 // GetProvider describes a provider.
@@ -173,6 +179,9 @@ func (s Service) GetProvider(_ context.Context, c *region.Call, _ *ProviderInput
 		return nil, err
 	}
 	out := &ProviderOutput{URL: p.URL, ClientIDList: p.ClientIDs, ThumbprintList: p.Thumbprints, CreateDate: instant(p.CreatedAt), Tags: showTags(p.Tags)}
+	if !p.ByParty() {
+		out.IgnoresAzp = shape.Some(true)
+	}
 	if p.Keys != "" {
 		out.OfflineKeySet = shape.Some(p.Keys)
 	}

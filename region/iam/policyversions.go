@@ -42,7 +42,7 @@ func (s Service) CreatePolicyVersion(ctx context.Context, c *region.Call, in *Cr
 	if len(p.Versions) >= fsm.MaxPolicyVersions {
 		return nil, iamfault.LimitExceeded("A managed policy can have up to %d versions. Before you create a new version, you must delete an existing version.", fsm.MaxPolicyVersions)
 	}
-	if err := checkVersion(in.PolicyDocument); err != nil {
+	if err := checkVersion(c, in.PolicyDocument); err != nil {
 		return nil, err
 	}
 	next := *p

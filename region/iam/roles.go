@@ -143,7 +143,7 @@ func (s Service) trust(c *region.Call, i *fsm.Identity, document string) error {
 	if err := checkDocumentSize(document, trustPolicyLimit, "ACLSizePerRole"); err != nil {
 		return err
 	}
-	doc, err := checkPolicy(document, policy.TrustPolicy)
+	doc, err := checkPolicy(c.State, document, policy.TrustPolicy)
 	if err != nil {
 		return err
 	}
@@ -247,9 +247,12 @@ func (s Service) UpdateRole(ctx context.Context, c *region.Call, in *UpdateRoleI
 	if err != nil {
 		return nil, err
 	}
-	_, err = s.changeIdentity(ctx, c, i, func(n *fsm.Identity) {
-		n.Description = in.Description.Or(n.Description)
-		n.MaxSession = int(in.MaxSessionDuration.Or(int32(n.MaxSession)))
+	session := int(in.MaxSessionDuration.Or(int32(i.MaxSession))) //nolint:gosec // at most 43,200
+	if ServiceLinked(i) && session != i.MaxSession {
+		return nil, unmodifiable(i)
+	}
+	_, err = s.labelIdentity(ctx, c, i, func(n *fsm.Identity) {
+		n.Description, n.MaxSession = in.Description.Or(n.Description), session
 	})
 	return &Empty{}, err
 }

@@ -2,6 +2,11 @@ package iam
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,7 +17,7 @@ import (
 )
 
 // Service-linked roles: the roles that services of AWS make for themselves in an account. Key policies name them, so they must exist. Only their
-// service can assume or change them.
+// service can assume them or change what they may do; tags and description are the account's.
 
 const (
 	linkedPath   = "/aws-service-role/"
@@ -37,7 +42,7 @@ var linkedRoles = map[string]string{
 	"elasticfilesystem": "AmazonElasticFileSystem", "elasticloadbalancing": "ElasticLoadBalancing", "elasticmapreduce": "EMRCleanup",
 	"email.cognito-idp": "AmazonCognitoIdpEmailService", "emr-containers": "AmazonEMRContainers", "es": "AmazonElasticsearchService",
 	"events": "CloudWatchEvents", "fms": "FMS", "fsx": "AmazonFSx", "globalaccelerator": "GlobalAccelerator", "guardduty": "AmazonGuardDuty",
-	"imagebuilder": "Imagebuilder", "inspector2": "AmazonInspector2", "ipam": "IPAM", "kafka": "Kafka",
+	"imagebuilder": "ImageBuilder", "inspector2": "AmazonInspector2", "ipam": "IPAM", "kafka": "Kafka",
 	"kafka.application-autoscaling": "ApplicationAutoScaling_KafkaCluster", "kafkaconnect": "KafkaConnect",
 	"lakeformation": "LakeFormationDataAccess", "lambda.application-autoscaling": "ApplicationAutoScaling_LambdaConcurrency",
 	"logger.cloudfront": "CloudFrontLogger", "macie": "AmazonMacie", "malware-protection.guardduty": "AmazonGuardDutyMalwareProtection",
@@ -51,7 +56,26 @@ var linkedRoles = map[string]string{
 	"securitylake": "SecurityLake", "servicequotas": "ServiceQuotas", "spot": "EC2Spot", "spotfleet": "EC2SpotFleet", "ssm": "AmazonSSM",
 	"sso": "SSO", "stacksets.cloudformation": "CloudFormationStackSetsOrgAdmin", "storage-lens.s3": "S3StorageLens", "support": "Support",
 	"transitgateway": "VPCTransitGateway", "trustedadvisor": "TrustedAdvisor", "wafv2": "WAFV2Logging",
+	"accountdiscovery.ssm": "AmazonSSM_AccountDiscovery", "acm": "CertificateManager", "appmesh": "AppMesh",
+	"autoscaling-plans": "AutoScalingPlans_EC2AutoScaling", "connect": "AmazonConnect", "dms": "DMSServerless",
+	"docdb-elastic": "DocDB-Elastic", "ec2-instance-connect": "Ec2InstanceConnect", "ecr": "ECRTemplate",
+	"eks-connector": "AmazonEKSConnector", "emrwal": "EMRWAL", "fis": "FIS", "grafana": "AmazonGrafana", "lex": "LexBots",
+	"lexv2": "LexV2Bots", "lightsail": "Lightsail", "m2": "AWSM2", "notifications": "AwsUserNotifications",
+	"ops.emr-serverless": "AmazonEMRServerless", "replication.cassandra": "KeyspacesReplication",
+	"rolesanywhere": "RolesAnywhere", "s3-outposts": "S3OnOutposts", "ses": "AmazonSES", "shield": "AWSShield",
+	"ssm-incidents": "IncidentManager", "waf": "WAFLogging",
 }
+
+// withoutSuffix are the services for which AWS is known to refuse a custom suffix. Most are from the answers
+// that LocalStack has recorded. Others may have one here.
+var withoutSuffix = strings.Fields(`accountdiscovery.ssm acm appmesh autoscaling-plans backup batch
+	cassandra.application-autoscaling cks.kms cloudtrail codestar-notifications config dms docdb-elastic
+	ec2-instance-connect ec2.application-autoscaling ecr ecs eks eks-connector eks-fargate eks-nodegroup elasticache
+	elasticbeanstalk elasticfilesystem elasticloadbalancing email.cognito-idp emr-containers emrwal es fis grafana
+	imagebuilder kafka kafkaconnect lakeformation lex lightsail m2 memorydb mq mrk.kms notifications
+	observability.aoss opensearchservice ops.apigateway ops.emr-serverless pullthroughcache.ecr ram rds redshift
+	replication.cassandra replication.ecr resource-explorer-2 rolesanywhere s3-outposts ses shield ssm ssm-incidents
+	sso waf wafv2`)
 
 // ServiceLinked tells a service-linked role.
 func ServiceLinked(i *fsm.Identity) bool {
@@ -103,6 +127,9 @@ func (s Service) CreateServiceLinkedRole(ctx context.Context, c *region.Call, in
 	if name == "" {
 		return nil, iamfault.InvalidInput("Service linked role for %s cannot be created: the service is not known to have one.", in.AWSServiceName)
 	}
+	if in.CustomSuffix.Set && slices.Contains(withoutSuffix, strings.TrimSuffix(in.AWSServiceName, region.ServiceSuffix)) {
+		return nil, iamfault.InvalidInput("Custom suffix is not allowed for %s", in.AWSServiceName)
+	}
 	if len(name) > 64 {
 		return nil, iamfault.InvalidInput("The role name %s is longer than 64 characters. Shorten CustomSuffix.", name)
 	}
@@ -137,13 +164,22 @@ func (s Service) CreateServiceLinkedRoleAgain(_ context.Context, c *region.Call,
 	return &RoleOutput{Role: s.wholeRole(s.State(), i)}, nil
 }
 
-// DeletionTask names the deletion of a service-linked role. It ends with the role's path and name.
+// DeletionTask names the deletion of a service-linked role. It ends with the role's path and name, and a UUID.
 type DeletionTask struct {
 	DeletionTaskID string `wire:"DeletionTaskId"`
 }
 
 // taskPrefix begins the names of deletions.
 const taskPrefix = "task"
+
+// taskOf is the UUID of a role's deletion. It is derived from the role, so that no task is stored.
+func taskOf(i *fsm.Identity) string {
+	b := sha256.Sum256([]byte(i.ID))
+	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], []byte{b[6]&0x0f | 0x40, b[7]}, []byte{b[8]&0x3f | 0x80, b[9]}, b[10:16])
+}
+
+// taskEnd matches the end of a deletion's name: a UUID, or the role's unique id, as release 0.2.0 wrote it.
+var taskEnd = regexp.MustCompile(`^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|AROA.*)$`)
 
 // DeleteServiceLinkedRole deletes a service-linked role. No service uses it here, so the deletion is complete when the answer is sent.
 func (s Service) DeleteServiceLinkedRole(ctx context.Context, c *region.Call, in *RoleNameInput) (*DeletionTask, error) {
@@ -157,7 +193,7 @@ func (s Service) DeleteServiceLinkedRole(ctx context.Context, c *region.Call, in
 	if err := deletable(c.State, i); err != nil {
 		return nil, err
 	}
-	out := &DeletionTask{taskPrefix + i.Path + i.Name + "/" + i.ID}
+	out := &DeletionTask{taskPrefix + i.Path + i.Name + "/" + taskOf(i)}
 	_, err = s.Propose(ctx, c, &fsm.DeleteIdentity{ID: i.ID, Was: i.Version}, out)
 	return out, err
 }
@@ -172,7 +208,7 @@ type DeletionTaskInput struct {
 	DeletionTaskID string `wire:"DeletionTaskId,required" len:"1..1000"`
 }
 
-// role is the path with the name, and the unique id, of the role that was deleted.
+// role is the path with the name of the role that was deleted, and the end of the task's name.
 func (in *DeletionTaskInput) role() (pathName, id string) {
 	pathName, _ = strings.CutPrefix(in.DeletionTaskID, taskPrefix)
 	at := strings.LastIndexByte(pathName, '/')
@@ -196,11 +232,12 @@ type DeletionStatus struct {
 
 // GetServiceLinkedRoleDeletionStatus reports whether the role is deleted.
 func (s Service) GetServiceLinkedRoleDeletionStatus(_ context.Context, c *region.Call, in *DeletionTaskInput) (*DeletionStatus, error) {
-	_, id := in.role()
-	if !strings.HasPrefix(id, region.IdentityKinds[fsm.IdentityRole].Prefix) {
+	pathName, id := in.role()
+	if !taskEnd.MatchString(id) {
 		return nil, iamfault.NoSuchEntity("The deletion task %s cannot be found.", in.DeletionTaskID)
 	}
-	if c.State.Identity(id) != nil {
+	i := c.State.IdentityNamed(c.Caller.Account, fsm.IdentityRole, path.Base(pathName))
+	if i != nil && (id == taskOf(i) || id == i.ID) {
 		return &DeletionStatus{Status: "NOT_STARTED"}, nil
 	}
 	return &DeletionStatus{Status: "SUCCEEDED"}, nil

@@ -23,6 +23,9 @@ const (
 const (
 	tagsClaim     = "https://aws.amazon.com/tags"
 	identityClaim = "https://aws.amazon.com/source_identity"
+	// Issuers that cannot nest claims, such as Entra ID, have one for each tag.
+	flatTagPrefix       = tagsClaim + "/principal_tags/"
+	flatTransitiveClaim = tagsClaim + "/transitive_tag_keys"
 )
 
 // Claims are what a verified token says. They are immutable.
@@ -31,8 +34,8 @@ type Claims struct {
 	// Audience are the audiences of the token that the provider is registered for, in the token's order, at least one.
 	Audience []string
 	Expires  time.Time
-	// Values are all claims that are strings, booleans, whole numbers or lists of strings, by name, except that aud is Audience:
-	// what conditions can ask for.
+	// Values are all claims that are strings, booleans, whole numbers or lists of strings, by name, except that aud is Audience
+	// and oaud the token's aud: what conditions can ask for.
 	Values map[string][]string
 	// SourceIdentity, Tags and Transitive are what the issuer wants sessions to have.
 	SourceIdentity string
@@ -46,6 +49,16 @@ type Tag struct{ Key, Value string }
 // Check checks the claims of a token whose signature has been verified: that issuer made it for one of the client ids, and that
 // its time is now. It fails with one of [ErrMalformed], [ErrIssuer], [ErrAudience], [ErrExpired] and [ErrNotYet].
 func (t *Token) Check(issuer string, clientIDs []string, now time.Time) (*Claims, error) {
+	return t.check(issuer, clientIDs, now, false)
+}
+
+// CheckParty is Check by the rule of AWS: if the token names the party that asked for it (azp), that party is
+// its one audience.
+func (t *Token) CheckParty(issuer string, clientIDs []string, now time.Time) (*Claims, error) {
+	return t.check(issuer, clientIDs, now, true)
+}
+
+func (t *Token) check(issuer string, clientIDs []string, now time.Time, byParty bool) (*Claims, error) {
 	c := &Claims{Issuer: t.Issuer()}
 	if c.Issuer == "" || c.Issuer != issuer {
 		return nil, ErrIssuer
@@ -57,7 +70,7 @@ func (t *Token) Check(issuer string, clientIDs []string, now time.Time) (*Claims
 	if err := t.times(c, now); err != nil {
 		return nil, err
 	}
-	if err := t.audience(c, clientIDs); err != nil {
+	if err := t.audience(c, clientIDs, byParty); err != nil {
 		return nil, err
 	}
 	if err := t.session(c); err != nil {
@@ -105,7 +118,7 @@ func (t *Token) date(name string) (at time.Time, present, ok bool) {
 
 // audience wants the token to be for a registered client. If it is for several parties, the one that asked for it must be
 // registered too (OpenID Connect Core 3.1.3.7): otherwise any of the others could bring it here.
-func (t *Token) audience(c *Claims, clientIDs []string) error {
+func (t *Token) audience(c *Claims, clientIDs []string, byParty bool) error {
 	all, ok := texts(t.claims["aud"])
 	if !ok {
 		return fmt.Errorf("%w: aud", ErrMalformed)
@@ -113,6 +126,9 @@ func (t *Token) audience(c *Claims, clientIDs []string) error {
 	party, present, ok := t.claims.text("azp")
 	if !ok {
 		return fmt.Errorf("%w: azp", ErrMalformed)
+	}
+	if byParty && party != "" {
+		all = []string{party}
 	}
 	for _, a := range all {
 		if slices.Contains(clientIDs, a) && !slices.Contains(c.Audience, a) {
@@ -137,7 +153,7 @@ func (t *Token) values(c *Claims) {
 			c.Values[name] = values
 		}
 	}
-	c.Values["aud"] = c.Audience
+	c.Values["oaud"], c.Values["aud"] = c.Values["aud"], c.Audience
 }
 
 // literal is a boolean or a whole number as text.
@@ -156,26 +172,33 @@ func (t *Token) session(c *Claims) error {
 	if c.SourceIdentity, _, ok = t.claims.text(identityClaim); !ok {
 		return fmt.Errorf("%w: source identity", ErrMalformed)
 	}
-	raw, present := t.claims[tagsClaim]
-	if !present {
-		return nil
-	}
 	bad := fmt.Errorf("%w: session tags", ErrMalformed)
-	o, err := parseObject(raw)
-	if err != nil {
-		return bad
-	}
-	if list, present := o["transitive_tag_keys"]; present {
-		if c.Transitive, ok = texts(list); !ok {
+	nested, tags := object{}, object{}
+	var err error
+	if raw, present := t.claims[tagsClaim]; present {
+		if nested, err = parseObject(raw); err != nil {
 			return bad
 		}
 	}
-	if o["principal_tags"] == nil {
-		return nil
+	if raw := nested["principal_tags"]; raw != nil {
+		if tags, err = parseObject(raw); err != nil {
+			return bad
+		}
 	}
-	tags, err := parseObject(o["principal_tags"])
-	if err != nil {
-		return bad
+	for claim, raw := range t.claims {
+		if name, flat := strings.CutPrefix(claim, flatTagPrefix); flat {
+			if tags[name] != nil {
+				return bad
+			}
+			tags[name] = raw
+		}
+	}
+	for _, raw := range []json.RawMessage{nested["transitive_tag_keys"], t.claims[flatTransitiveClaim]} {
+		keys, ok := texts(raw)
+		if raw != nil && !ok {
+			return bad
+		}
+		c.Transitive = append(c.Transitive, keys...)
 	}
 	for name, raw := range tags {
 		values, ok := texts(raw)

@@ -5,7 +5,8 @@
 // would have to be understood); it is verified under a public key of the type that its algorithm needs and never under a key,
 // address or certificate that the token itself brings; "none" and every algorithm with a shared secret do not exist here. Tokens
 // and key sets are outside input: their size and the work on them are bounded. A [Source] asks nobody but the hosts of the
-// issuers that it is given, follows no redirect, and takes no longer and no more than its limits say.
+// issuers that it is given and those that its [Elsewhere] admits, follows no redirect,
+// and takes no longer and no more than its limits say.
 //
 // go-jose (4.1.9) cannot give these guarantees. It accepts line ends and stray bits in base64, a crit
 // header that is empty or names b64, and PSS salts of any length, which no option changes. It parses

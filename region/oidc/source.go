@@ -46,12 +46,15 @@ type Issuer struct {
 // Source has the keys of issuers. It is safe for concurrent use. Every node has its own. What it remembers is never older than its
 // limits. It does not decide which issuers exist.
 type Source struct {
+	// Elsewhere, if it is set before the first use, lets keys be on another host than their issuer.
+	Elsewhere Elsewhere
+
 	roots   *x509.CertPool // nil for the system's
 	flights singleflight.Group
 	now     func() time.Time
 
 	mu        sync.Mutex
-	issuer    map[string]*known // by URL and thumbprints
+	issuer    map[string]*known // by Issuer.name
 	waiting   int               // tokens
 	waitingOf map[string]int    // by account, none with 0
 }
@@ -93,7 +96,10 @@ func (s *Source) Verify(ctx context.Context, from Issuer, t *Token) error {
 	return k.set.Verify(t)
 }
 
-func (i *Issuer) name() string { return i.URL + " " + strings.Join(i.Thumbprints, " ") }
+// name includes the account: a host that one account may not reach must not fail for another.
+func (i *Issuer) name() string {
+	return i.Account + " " + i.URL + " " + strings.Join(i.Thumbprints, " ")
+}
 
 func (s *Source) lookup(from Issuer) known {
 	s.mu.Lock()
@@ -199,10 +205,12 @@ func (s *Source) fetch(ctx context.Context, from Issuer) (*KeySet, error) {
 	case d.issuer != from.URL:
 		return nil, errors.New("the configuration is another issuer's")
 	}
-	if err := sameHost(from.URL, d.keys); err != nil {
+	keys, err := s.keysClient(from, c, d.keys)
+	if err != nil {
 		return nil, err
 	}
-	if text, err = get(ctx, c, d.keys); err != nil {
+	defer keys.CloseIdleConnections()
+	if text, err = get(ctx, keys, d.keys); err != nil {
 		return nil, err
 	}
 	return ParseKeySet(text)

@@ -199,6 +199,9 @@ func TestSourceIsShared(t *testing.T) {
 		}
 	}
 	*clock = clock.Add(stale)
+	if err := s.Verify(t.Context(), Issuer{URL: theirs.URL, Account: mine.Account}, tok); err != nil {
+		t.Fatal(err)
+	}
 	asked, release := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	slow.set(setOf(k.jwk("")), func(http.ResponseWriter, *http.Request) bool {

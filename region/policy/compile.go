@@ -13,6 +13,8 @@ func (c *compiler) principals(s *statement, p *statementParts, number int) error
 		return malformed("Statement %d has a principal; a %s has none. Remove it.", number, c.rules.name)
 	case c.rules.principal == forbidden:
 		return nil
+	case n == nil && c.rules.keyPolicyKeys:
+		return malformed("Policy contains a statement with no principal.")
 	case n == nil:
 		return malformed("Statement %d has no Principal. Say to whom it applies.", number)
 	case p.principal != nil && p.notPrincipal != nil:

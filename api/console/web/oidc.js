@@ -42,7 +42,7 @@ async function ask(way, address, request) {
  */
 export async function leaveFor(number) {
   const way = node.signIns[number];
-  const provider = await ask(way, `${way.issuer}/.well-known/openid-configuration`);
+  const provider = await ask(way, `${way.issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
   if (provider.issuer !== way.issuer || !/^https:/.test(provider.authorization_endpoint)) throw new Error(`The provider at ${way.issuer} calls itself ${provider.issuer}, or has no HTTPS address for signing in.`);
   const began = { number, state: random(), nonce: random(), verifier: random(), tokens: way.tokenEndpoint ?? provider.token_endpoint, at: location.hash };
   leave(began);

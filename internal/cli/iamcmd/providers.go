@@ -31,6 +31,9 @@ func iamProvidersCommand() *cobra.Command {
 				if p.KeySet != "" {
 					keys = "from a file"
 				}
+				if p.IgnoresAzp {
+					keys += " (ignores azp: registered before 0.3.0)"
+				}
 				t.Row("%s\t%s\t%s", p.ARN, list(p.ClientIDs), keys)
 			}
 			return t.Flush()
