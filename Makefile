@@ -198,6 +198,7 @@ kubernetes: ## run a real Kubernetes API server with the plugin; the first build
 # The programs are built in bin/clients. ONLY selects sections of docs/clients.md, as a pattern for 'go test -run'.
 clients: tools ## run SOPS, Tink, SDKs and other clients against a node, as docs/clients.md describes
 	@.ci/tools clients
+	cd integration/clients/programs && $(GO) mod download # the recipes run without a network
 	cd integration/clients/programs && GOFIPS140=off GOBIN=$(CURDIR)/bin/clients $(GO) install tool
 	cd integration/clients/programs && npm ci --no-audit --no-fund --loglevel=error
 	TRENT_CLIENTS=$(CURDIR)/bin/clients $(GO) test -count=1 -timeout 30m -v -run '^TestClients$$/$(ONLY)' ./integration

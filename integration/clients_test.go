@@ -1,6 +1,7 @@
 package integration_test
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,6 +37,9 @@ func TestClients(t *testing.T) {
 	}
 	t.Setenv("GOFIPS140", "off") // these are not Trent's programs
 	t.Setenv("PATH", built+string(os.PathListSeparator)+os.Getenv("PATH"))
+	plugins := filepath.Join(built, "provider", "plugins")
+	t.Setenv("PLUGINS", plugins)
+	t.Setenv("CHECKPOINT_DISABLE", "1") // no update checks
 	begins := clientSection.FindAllStringSubmatchIndex(string(text), -1)
 	common := string(text[:begins[0][0]])
 	for i, at := range begins {
@@ -44,11 +48,14 @@ func TestClients(t *testing.T) {
 			end = begins[i+1][0]
 		}
 		t.Run(string(text[at[2]:at[3]]), func(t *testing.T) {
-			for _, program := range []string{"cosign", "tofu", "weed"} { // .ci/tools cannot install them everywhere
+			for _, program := range []string{"cosign", "tofu", "weed", "vault"} { // .ci/tools cannot install them everywhere
 				_, err := exec.LookPath(program)
 				if err != nil && regexp.MustCompile(`(?m)^`+program+` `).Match(text[at[0]:end]) {
 					t.Skipf("NOT RUN: %s is not installed", program)
 				}
+			}
+			if _, err := os.Stat(plugins); err != nil && bytes.Contains(text[at[0]:end], []byte("$PLUGINS")) {
+				t.Skip("NOT RUN: Terraform's AWS provider is not installed")
 			}
 			dir := t.TempDir()
 			programs := filepath.Join(root, "integration/clients/programs")

@@ -3,6 +3,8 @@
 package programs
 
 import (
+	_ "github.com/aws/aws-sdk-go-v2/service/cloudtrail"
+	_ "github.com/aws/aws-sdk-go-v2/service/iam"
 	_ "github.com/tink-crypto/tink-go-awskms/v3/integration/awskms"
 	_ "github.com/tink-crypto/tink-go/v2/aead"
 	_ "gocloud.dev/secrets/awskms"
