@@ -38,7 +38,10 @@ func (s *Server) refuseLacking(w http.ResponseWriter, r *http.Request) bool {
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Amzn-Errortype", "UnknownOperationException")
 	var body []byte
-	if isForm(firstOf(r.Header, "Content-Type")) || isQuery(r) {
+	if service == "s3" {
+		h.Set("Content-Type", query.ContentType)
+		body = []byte("<Error><Code>NotImplemented</Code><Message>" + text + "</Message></Error>")
+	} else if isForm(firstOf(r.Header, "Content-Type")) || isQuery(r) {
 		h.Set("Content-Type", query.ContentType)
 		body = query.AppendError(nil, s.queryAPIs[0].Namespace, id, "InvalidAction", text, true)
 	} else {

@@ -99,6 +99,7 @@ func TestOtherSpellings(t *testing.T) {
 		{"SNS", "sns", "/", "/", form, "", "Action=ListTopics&Version=2010-03-31", "InvalidAction</Code><Message>" + lacks},
 		{"DynamoDB", "dynamodb", "/", "/", "application/x-amz-json-1.0", "DynamoDB_20120810.ListTables", "{}", lacks + "'dynamodb'"},
 		{"SSM", "ssm", "/", "/", "application/x-amz-json-1.1", "AmazonSSM.GetParameter", "{}", lacks + "'ssm'"},
+		{"S3", "s3", "/b", "/b", "text/plain", "", "", "<Error><Code>NotImplemented</Code><Message>" + lacks},
 		{"Lambda", "lambda", "/2015-03-31/functions", "/2015-03-31/functions", "application/json", "", "{}", lacks + "'lambda'"},
 	} {
 		r := testutil.Must(http.NewRequestWithContext(t.Context(), http.MethodPost, l.url+c.signed, strings.NewReader(c.body)))(t)
