@@ -46,6 +46,8 @@ type allowance struct {
 const (
 	costRow    = 200 // a principal or a key that is looked at
 	costLookup = 8
+	// costQuestion and the analysis itself come to a step for every two bytes that they allocate.
+	costQuestion = 800
 )
 
 func newStudy(svc *region.Service, c *region.Call) *study {
@@ -194,6 +196,7 @@ type question struct {
 
 // ask prepares the question whether a party may do something to a target, under its policy.
 func (s *study) ask(p *party, action string, t region.Target, doc *policy.Policy) *question {
+	s.call.Work.Spend(costQuestion)
 	t.Permission = permissionOf(action)
 	q := &question{party: p, facts: facts.Conditions{Service: s.Service, Call: &p.call, Target: &t}}
 	q.Request = policy.Request{

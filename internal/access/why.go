@@ -91,6 +91,9 @@ func (find Find) each(ctx context.Context, c *region.Call, filter audit.Filter, 
 // refusalPattern finds action and resource in the message of a refusal by policies.
 var refusalPattern = regexp.MustCompile(`ot authorized to perform:? ([a-z]+:[A-Za-z]+)(?: on resource: (\S+))?`)
 
+// unrecordedPattern finds a refusal by a policy that came with the call.
+var unrecordedPattern = regexp.MustCompile(`(?:because no|deny in a) (session policy|VPC endpoint policy)`)
+
 // ExplainRefusal decides a refused call again.
 func (find Find) ExplainRefusal(svc *region.Service, ctx context.Context, c *region.Call, in *ExplainRefusalInput) (*ExplainRefusalOutput, error) {
 	if find == nil {
@@ -132,6 +135,9 @@ func (find Find) ExplainRefusal(svc *region.Service, ctx context.Context, c *reg
 	x := s.analyze(q, r.open)
 	out.Today = s.verdict(p, out.Action, &x)
 	switch v := &out.Today; {
+	case x.Answer != policy.No && unrecordedPattern.MatchString(e.ErrorMessage):
+		*v = Verdict{Answer: unknown.Answer, Text: "unknown: the log does not have the " + unrecordedPattern.FindStringSubmatch(e.ErrorMessage)[1] +
+			" that refused the call; the other policies say: " + v.Text}
 	case !q.elsewhere:
 	case p.External || out.Resource == "" && x.Answer == policy.No:
 		*v = Verdict{Answer: unknown.Answer, Text: "unknown: the key is of another account, or does not exist"}

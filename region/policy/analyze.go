@@ -4,6 +4,8 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+
+	"github.com/trentkms/trent/region/work"
 )
 
 // Answer says whether a principal may do something, over all requests that it could make.
@@ -60,6 +62,7 @@ func (x *Analysis) Within(y *Analysis) bool {
 type Analyzer struct {
 	byText    map[string]*Residual
 	byElement map[any]*Residual
+	work      *work.Budget // of the running analysis
 }
 
 // input is one of the questions that the algorithm asks of the policies: does an Allow of this sort
@@ -103,6 +106,7 @@ func (a *Analyzer) Analyze(req *Request, open func(*Key) bool) Analysis {
 	}
 	p := partial{analyzer: a, open: open, retiring: req.Action == "kms:RetireGrant"}
 	p.begin(req, nil)
+	a.work = p.work
 	p.spend(costAnalysis)
 	p.collect(req.Endpoint, VPCEndpointPolicy, 0, byEndpoint)
 	for i, doc := range req.Guardrails {
@@ -145,14 +149,13 @@ func (p *partial) collect(doc *Policy, t PolicyType, index int, in input) {
 			continue
 		}
 		left, failed, covers := p.remaining(doc, s)
-		if !covers {
+		if !covers || failed != nil && (s.effect == Deny || len(p.out.Unmet) == maxSources) {
 			continue
 		}
 		c := Clause{left, []Source{{PolicyType: t, Policy: index, Statement: i, Sid: s.sid}}}
 		switch {
-		case failed != nil && s.effect == Allow:
-			p.unmet(failed, c.Sources)
 		case failed != nil:
+			p.unmet(failed, c.Sources)
 		case s.effect == Deny:
 			p.add(&p.out.Unless, c)
 		case t == ResourceBasedPolicy:

@@ -114,7 +114,18 @@ func TestAnalysisIsExact(t *testing.T) {
 	if n, err := strconv.Atoi(os.Getenv("TRENT_ANALYSIS_CASES")); err == nil {
 		cases = n
 	}
-	r, answered := rand.New(rand.NewPCG(5, 6)), map[Answer]int{}
+	const perSeed = 100_000
+	for seed := uint64(0); cases > 0; seed, cases = seed+1, cases-perSeed {
+		n := min(cases, perSeed)
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			compareAnalyses(t, rand.New(rand.NewPCG(5+seed, 6)), n)
+		})
+	}
+}
+
+func compareAnalyses(t *testing.T, r *rand.Rand, cases int) {
+	answered := map[Answer]int{}
 	for i := range cases {
 		a := newAnalysisCase(t, r)
 		var analyzer Analyzer

@@ -24,7 +24,7 @@ const (
 	maxSources = 32
 
 	costAnalysis = 256 // an analysis, or a run of the algorithm in it
-	costClause   = 32
+	costClause   = 96
 )
 
 // sorted puts conditions into the order in which clauses have them, each once.

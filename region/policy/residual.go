@@ -78,6 +78,7 @@ func (a *Analyzer) describe(element any, build func() (r *Residual, reading stri
 	}
 	r, reading := build()
 	text := fmt.Sprintf("%q %q %q %s", r.Operator, strings.ToLower(r.Key), slices.Sorted(slices.Values(r.Values)), reading)
+	a.work.Spend(costObject + 8*len(text)) // about a step for each byte that describing takes
 	if a.byText[text] == nil {
 		r.number, a.byText[text] = len(a.byText), r
 	}

@@ -1,6 +1,7 @@
 package accesscmd
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -11,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
@@ -257,6 +260,21 @@ func TestWhy(t *testing.T) {
 	l.run(0, encrypt, "Allowed today: yes", "changed since: yes", "PutUserPolicy by IAM:root")
 	l.run(0, list, "Allowed today: yes")
 	l.run(3, foreign, "only if the resource's owner allows it")
+
+	l.role("app", `{"AWS":"IAM:root"}`, allow("kms:*"))
+	tokens := sts.New(sts.Options{Region: l.File.Region, BaseEndpoint: &l.URL, Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
+		return aws.Credentials{AccessKeyID: ann.Credentials.AccessKeyID, SecretAccessKey: string(ann.Credentials.SecretAccessKey)}, nil
+	})})
+	assume := &sts.AssumeRoleInput{RoleArn: new(l.expand("IAM:role/app")), RoleSessionName: new("job"), Policy: new(l.document(allow("kms:ListKeys")))}
+	if _, err := tokens.AssumeRole(t.Context(), assume); err == nil {
+		t.Fatal("ann assumes a role without permission")
+	}
+	l.run(3, "access why "+l.lastEvent("AssumeRole"), "sts:AssumeRole on IAM:role/app", "none of ann's IAM policies")
+	l.iam("PutUserPolicy", "UserName", "ann", "PolicyName", "more", "PolicyDocument", l.document(allow("sts:AssumeRole")))
+	session, err := tokens.AssumeRole(t.Context(), assume)
+	l.check(err)
+	ann.Credentials = clitest.Credentials(*session.Credentials.AccessKeyId, *session.Credentials.SecretAccessKey, *session.Credentials.SessionToken)
+	l.run(1, refused("DescribeKey", request{"KeyId": l.key}), "does not have the session policy that refused the call; the other policies say: yes")
 }
 
 func TestInventory(t *testing.T) {
@@ -267,9 +285,14 @@ func TestInventory(t *testing.T) {
 		"KeySpec": "ECC_NIST_P256", "KeyUsage": "SIGN_VERIFY", "Tags": []request{{"TagKey": "team", "TagValue": "web"}},
 		"Policy": l.document(ofRoot, allow("kms:Verify")+`,"Principal":"*"`),
 	})
-	l.kms("CreateKey", request{"Policy": l.document(ofRoot, allow("secrets:*")+`,"Principal":{"AWS":"IAM:root"}`), "Description": "a\r\nb\x1b"})
+	var keyring struct{ KeyMetadata struct{ Arn string } }
+	l.check(l.root.KMS(t.Context(), "CreateKey", request{
+		"Policy": l.document(ofRoot, allow("secrets:*")+`,"Principal":{"AWS":"IAM:root"}`), "Description": "a\r\nb\x1b",
+	}, &keyring))
+	l.kms("CreateSecret", request{"KeyId": keyring.KeyMetadata.Arn, "SecretId": "db", "NumberOfBytes": 32})
+	l.run(0, "access who --action secrets:GetSecretValue "+keyring.KeyMetadata.Arn, "IAM:root\n  secrets:GetSecretValue: yes")
 	l.T.Log(l.run(0, "inventory", `"alias/orders","'=orders",,Enabled,SYMMETRIC_DEFAULT`, ",365,", `"team=web"`, ",Public,", ",None,,false,", "!\x1b"))
-	l.run(0, "inventory --format json", `"lastUse"`, `"unusedSince"`, `"quantumVulnerable": true`)
+	l.run(0, "inventory --format json", `"lastUse"`, `"secrets": 1`, `"unusedSince"`, `"quantumVulnerable": true`)
 	l.run(0, "inventory --format cyclonedx --nodes", `"AES-256-GCM"`, `"device"`)
 	l.run(2, "inventory --format xml")
 	l.user("ann", allow("kms:ListKeys"), allow("kms:ListAliases"))
