@@ -133,6 +133,9 @@ func NewServer(cfg Config) *Server {
 // metrics and audit log of this server.
 func (s *Server) Pipeline() *pipeline.Pipeline { return s.pipeline }
 
+// Authenticator is for those protocols too.
+func (s *Server) Authenticator() *authn.Authenticator { return s.authn }
+
 // Handler routes the API of a public listener. Paths are taken as they are sent (a cleaned path would answer 301 and lose the POST), and
 // refusals of the router are the protocol's.
 func (s *Server) Handler() http.Handler { return s.HandlerVia(&Endpoint{}) }

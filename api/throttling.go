@@ -29,6 +29,15 @@ func (k *kmsCall) Throttle(ctx context.Context, r *pipeline.Request, stage pipel
 	return nil
 }
 
+// Charge counts a request of another protocol against its account's quota of symmetric operations.
+func (s *Server) Charge(ctx context.Context, r *pipeline.Request) error {
+	k := kmsCall{srv: s}
+	if !k.metered(&r.Call) {
+		return nil
+	}
+	return k.count(ctx, r, throttle.Key{Scope: r.Call.Caller.Account, Quota: quotaSymmetric})
+}
+
 // metered reports whether there can be a quota that the request counts against: by the configuration, or set for the caller's account or that of
 // the key that it is about.
 func (k *kmsCall) metered(c *region.Call) bool {

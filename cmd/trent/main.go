@@ -18,6 +18,7 @@ import (
 	"github.com/trentkms/trent/internal/cli/auditcmd"
 	"github.com/trentkms/trent/internal/cli/devcmd"
 	"github.com/trentkms/trent/internal/cli/iamcmd"
+	"github.com/trentkms/trent/internal/cli/kmipcmd"
 	"github.com/trentkms/trent/internal/cli/kubecmd"
 	"github.com/trentkms/trent/internal/cli/operatorcmd"
 	"github.com/trentkms/trent/internal/cli/secretcmd"
@@ -40,7 +41,7 @@ func main() {
 func root() *cobra.Command {
 	cmd := cli.Root(devcmd.Command(), servercmd.Command(), operatorcmd.Command(), auditcmd.Command(), iamcmd.Command(),
 		accesscmd.Command(), accesscmd.InventoryCommand(),
-		secretcmd.Command(), kubecmd.Command(), servercmd.WorkerCommand(), versionCommand())
+		secretcmd.Command(), kmipcmd.Command(), kubecmd.Command(), servercmd.WorkerCommand(), versionCommand())
 	cmd.Version = node.Version
 	cmd.SetVersionTemplate(versionText())
 	return cmd

@@ -30,7 +30,8 @@ import (
 // Options are the flags of trent dev.
 type Options struct {
 	Listen, Data, Region, Account string
-	TLS, XKS                      bool
+	KMIPListen                    string
+	TLS, XKS, KMIP                bool
 	Routes                        []string
 	AccessKey, SecretKey          string
 	HSM, HSMToken, HSMPINFile     string
@@ -55,6 +56,9 @@ var accessKeyPattern = regexp.MustCompile(`^[\w.-]{1,128}$`)
 func (o *Options) Run(ctx context.Context, out io.Writer) error {
 	o.door = &console.Door{}
 	defer o.door.Close()
+	if o.Regions != "" && o.KMIP {
+		return exit.Usage(errors.New("--kmip is for one region: secrets are not replicated"))
+	}
 	if o.Regions != "" {
 		return o.runRegions(ctx, out)
 	}
@@ -86,6 +90,11 @@ func (o *Options) Run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	defer clear(env.Secret)
+	kmip, err := o.openKMIP(startup, out, env, l, n)
+	if err != nil {
+		n.Close(context.Background())
+		return err
+	}
 	path, err := env.Write(cfg.DataDir)
 	if err != nil {
 		n.Close(context.Background())
@@ -102,7 +111,7 @@ func (o *Options) Run(ctx context.Context, out io.Writer) error {
 		node.Version, cfg.Region, cfg.Account, env.Endpoint, env.Lines(), path, path)
 	o.openConsole(out, env)
 	n.Work()
-	return n.Run(ctx, l)
+	return n.Run(ctx, append(kmip[0], l)...)
 }
 
 // several reports whether the region has, or gets, more than one node.

@@ -146,6 +146,8 @@ type group struct {
 	modules map[int]hsm.Module
 	// prepared ends when the first node has tried to make the keys that describe its region; nil without other regions.
 	prepared chan struct{}
+	// kmip has the KMIP listener of each node, if there is one; nil with other regions.
+	kmip [][]*node.Listener
 }
 
 func (g *group) close() {
@@ -171,6 +173,10 @@ func (o *Options) runNodes(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	defer clear(env.Secret)
+	if g.kmip, err = o.openKMIP(startup, out, env, listeners[0], g.nodes...); err != nil {
+		g.close()
+		return err
+	}
 	first := g.nodes[0].Config()
 	var path string
 	if err = writeEndpoints(first.DataDir, g.endpoints(listeners)); err == nil {
@@ -394,7 +400,11 @@ func (g *group) run(ctx context.Context, listeners []*node.Listener) error {
 	defer cancel()
 	ended := make(chan error, len(g.nodes))
 	for i, n := range g.nodes {
-		go func() { ended <- n.Run(ctx, listeners[i]) }()
+		own := []*node.Listener{listeners[i]}
+		if g.kmip != nil {
+			own = append(own, g.kmip[i]...)
+		}
+		go func() { ended <- n.Run(ctx, own...) }()
 	}
 	var errs []error
 	for range g.nodes {

@@ -55,8 +55,17 @@ func New(endpoint string) (*Client, error) {
 			return nil, exit.Usage(fmt.Errorf("%s is not set; 'trent operator env' on a node prints what clients need, and trent dev writes it to env.sh", name))
 		}
 	}
+	return At(c.endpoint, c.Region, c.Credentials, os.Getenv("AWS_CA_BUNDLE"))
+}
+
+// Endpoint returns the URL that the client calls.
+func (c *Client) Endpoint() string { return c.endpoint }
+
+// At reads no environment. file has the authorities to trust, "" for the system's.
+func At(endpoint, region string, credentials sigv4.Credentials, file string) (*Client, error) {
+	c := &Client{endpoint: endpoint, Region: region, Credentials: credentials}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" {
+	if file != "" {
 		pem, err := textfile.Read(file)
 		if err != nil {
 			return nil, err

@@ -41,7 +41,7 @@ func TestStalledConnectionGivesWay(t *testing.T) {
 			}
 		}
 	}), slog.New(slog.DiscardHandler)))(t)
-	l.start()
+	l.Start()
 	defer func() { _ = l.server.Close() }()
 	deaf := dialFrom(t, raw.Addr().String(), netip.MustParseAddr("127.0.0.1"))
 	testutil.Must(io.WriteString(deaf, "GET /large HTTP/1.1\r\nHost: a\r\n\r\n"))(t)

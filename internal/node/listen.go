@@ -32,18 +32,36 @@ const (
 	maxAdminConnections = 256
 )
 
+// server is that of HTTP or of KMIP.
+type server interface {
+	Serve(net.Listener) error
+	Shutdown(context.Context) error
+	Close() error
+	SetKeepAlivesEnabled(bool)
+}
+
+// httpServer serves with TLS if it has a configuration for that.
+type httpServer struct{ *http.Server }
+
+func (s httpServer) Serve(ln net.Listener) error {
+	if s.TLSConfig != nil {
+		return s.ServeTLS(ln, "", "")
+	}
+	return s.Server.Serve(ln)
+}
+
 // Listener is an open address with what serves it.
 type Listener struct {
 	net.Listener
-	server *http.Server
+	server server
 	certs  *certificate // nil without TLS
 	ops    bool         // it serves health and metrics, not the API
 	// ended has why it ended, once it does; nil before it is started.
 	ended chan error
 }
 
-// start has the listener serve, unless it does already.
-func (l *Listener) start() {
+// Start has the listener serve, unless it does already.
+func (l *Listener) Start() {
 	if l.ended == nil {
 		l.ended = make(chan error, 1)
 		go func() { l.ended <- l.Serve() }()
@@ -116,7 +134,7 @@ func newListenerWith(ln net.Listener, l config.Listener, certs *certificate, h h
 			Named: func(c net.Conn, client net.Addr) { places.Of(c).ComesFrom(client) },
 		}
 	}
-	return &Listener{Listener: ln, server: srv, certs: certs, ops: l.Serves == config.ServesOps}, nil
+	return &Listener{Listener: ln, server: httpServer{srv}, certs: certs, ops: l.Serves == config.ServesOps}, nil
 }
 
 // displacedMetric counts the connections that had to end since a listener had no place for them.
@@ -136,12 +154,7 @@ func (n *Node) displaced(listener string) func() {
 
 // Serve serves until shutdown.
 func (l *Listener) Serve() error {
-	var err error
-	if l.server.TLSConfig != nil {
-		err = l.server.ServeTLS(l.Listener, "", "")
-	} else {
-		err = l.server.Serve(l.Listener)
-	}
+	err := l.server.Serve(l.Listener)
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
@@ -156,7 +169,7 @@ func (n *Node) Run(ctx context.Context, listeners ...*Listener) error {
 	n.listeners.Store(&listeners)
 	ended := make(chan error, len(listeners))
 	for _, l := range listeners {
-		l.start()
+		l.Start()
 		go func() { ended <- <-l.ended }()
 	}
 	var err error

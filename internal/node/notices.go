@@ -25,6 +25,7 @@ type coming struct {
 	detailType string
 	at         int64 // region time in milliseconds
 	key        *fsm.Key
+	user       *fsm.Identity // whose certificate it is
 	material   []byte
 	named      [2]string // member of detail and its value
 }
@@ -75,6 +76,18 @@ func (n *Node) comingToKeys(st *fsm.State, until int64) iter.Seq[coming] {
 	}
 }
 
+// comingToUsers yields the expiry of the client certificates that are active.
+func comingToUsers(st *fsm.State) iter.Seq[coming] {
+	return func(yield func(coming) bool) {
+		for user, c := range st.Credentials() {
+			if c.Kind == fsm.CredentialCertificate && c.Active &&
+				!yield(coming{detailType: comingCertificate, at: c.ExpiresAt, user: user, named: [2]string{"certificate-id", c.ID}}) {
+				return
+			}
+		}
+	}
+}
+
 // comingToNode yields the expiry of the certificates that a node knows, except those that renew by themselves.
 func comingToNode(f *operator.Facts) iter.Seq[coming] {
 	return func(yield func(coming) bool) {
@@ -114,6 +127,9 @@ func (n *Node) notice(c *coming, moment int64) *keyEvent {
 	} else {
 		e.Detail[c.named[0]] = c.named[1]
 	}
+	if u := c.user; u != nil {
+		e.Account, e.Resources = u.Account, []string{n.service.IdentityARN(u)}
+	}
 	if c.detailType == unusedKey {
 		delete(e.Detail, "date")
 		e.Detail["unused-since"] = stamp(c.at - unusedDays*dayMillis)
@@ -141,8 +157,8 @@ type noticeSender struct {
 	seen string // file with the time of the last look at keys and at each node's certificates
 }
 
-// seenKeys is the name for keys in the file; other names are the ids of nodes.
-const seenKeys = "keys"
+// seenKeys and seenUsers are the names for keys and users in the file; other names are the ids of nodes.
+const seenKeys, seenUsers = "keys", "users"
 
 func (n *Node) noticeSender(s *eventSender) *noticeSender {
 	return &noticeSender{s, n, filepath.Join(n.cfg.DataDir, "notices-"+s.cfg.Name)}
@@ -202,6 +218,9 @@ func (s *noticeSender) look(ctx context.Context, st *fsm.State, facts *operator.
 		return nil
 	}
 	if err := tell(seenKeys, s.node.comingToKeys(st, now+int64(slices.Max(s.cfg.DaysBefore))*dayMillis)); err != nil {
+		return err
+	}
+	if err := tell(seenUsers, comingToUsers(st)); err != nil {
 		return err
 	}
 	for _, f := range facts.Nodes {

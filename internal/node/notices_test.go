@@ -33,6 +33,15 @@ func TestNotices(t *testing.T) {
 	if err != nil || res.Code != fsm.OK {
 		t.Fatal(res, err)
 	}
+	user := fsm.Identity{Account: s.File.Account, Type: fsm.IdentityUser, ID: "AIDA1", Name: "nas", Path: "/"}
+	for i, active := range []bool{true, false} {
+		user.Credentials = append(user.Credentials, fsm.Credential{
+			ID: "AB"[i:], Kind: fsm.CredentialCertificate, Digest: slices.Repeat([]byte{byte(i)}, 32), Active: active, ExpiresAt: in(200).UnixMilli(),
+		})
+	}
+	if res, err := s.Node.Cluster().Propose(t.Context(), fsm.Command{Attempt: 1, Body: &fsm.PutIdentity{Identity: user}}); err != nil || res.Code != fsm.OK {
+		t.Fatal(res, err)
+	}
 	target := config.Events{Name: "t", File: filepath.Join(t.TempDir(), "events"), DaysBefore: []int{7, 30, 1}}
 	store := map[string]*operator.StoreFacts{"cks-1": {CertificateUntil: in(300)}}
 	answers := &operator.AllFacts{Nodes: []*operator.Facts{
@@ -47,7 +56,8 @@ func TestNotices(t *testing.T) {
 		want  []string
 	}{
 		{0, answers, nil}, {69.9, answers, nil}, {70.1, silent, []string{expiry}}, {70.2, answers, []string{certificate}}, {70.2, answers, nil},
-		{92, answers, nil}, {99.5, answers, []string{expiry, certificate}}, {101, answers, nil}, {271, answers, []string{certificate}},
+		{92, answers, nil}, {99.5, answers, []string{expiry, certificate}}, {101, answers, nil}, {201, answers, []string{certificate}},
+		{271, answers, []string{certificate}},
 		{366, answers, []string{"KMS CMK Unused", certificate}}, {400, answers, nil},
 	} {
 		if err := s.Node.LookAhead(t.Context(), target, c.nodes, in(c.day)); err != nil {

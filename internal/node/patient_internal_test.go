@@ -201,7 +201,7 @@ func TestClientLeaves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.start()
+	l.Start()
 	t.Cleanup(func() { _ = l.server.Close() })
 	peer, err := net.Dial("tcp", ln.Addr().String())
 	if err != nil {

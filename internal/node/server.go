@@ -47,7 +47,7 @@ func (n *Node) openThose(all []*Listener, ops bool) (err error) {
 			return err
 		}
 		if ops {
-			all[i].start()
+			all[i].Start()
 		}
 	}
 	return nil
@@ -57,6 +57,9 @@ func (n *Node) openThose(all []*Listener, ops bool) (err error) {
 func (n *Node) OpenListener(l *config.Listener) (*Listener, error) {
 	if l.Serves == config.ServesOps {
 		return n.OpenAddress(*l, n.OpsHandler())
+	}
+	if l.Serves == config.ServesKMIP {
+		return n.openKMIP(l)
 	}
 	if l.Serves == config.ServesXKS {
 		return n.OpenAddress(*l, n.inject.Handler(n.parting(n.proxy)))

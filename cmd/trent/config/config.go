@@ -87,7 +87,7 @@ type Listener struct {
 	PlainHTTP  bool   `hcl:"plain_http,optional"`
 	// Names are the names at which clients reach the listener, for a certificate of the region's own authority.
 	Names []string `hcl:"tls_names,optional"`
-	// Serves is api (the KMS API, with IAM and STS), ops (health and metrics) or xks (served key stores). The default is ops for a listener
+	// Serves is api (the KMS API, with IAM and STS), kmip, ops (health and metrics) or xks (served key stores). The default is ops for a listener
 	// named ops, and api for others.
 	Serves string `hcl:"serves,optional"`
 	// Console serves the web console on the listener.
@@ -414,6 +414,9 @@ func (l *Listener) complete(base string) error {
 	if _, _, err := net.SplitHostPort(l.Address); err != nil {
 		return fmt.Errorf("address %q is not host:port", l.Address)
 	}
+	if l.Serves == ServesKMIP {
+		setDefault(&l.MinVersion, "1.2") // appliances often have no later one
+	}
 	setDefault(&l.MinVersion, "1.3")
 	if l.MinVersion != "1.2" && l.MinVersion != "1.3" {
 		return fmt.Errorf("tls_min_version is %q; it is \"1.2\" or \"1.3\"", l.MinVersion)
@@ -421,13 +424,13 @@ func (l *Listener) complete(base string) error {
 	if (l.CertFile == "") != (l.KeyFile == "") {
 		return errors.New("tls_cert_file and tls_key_file go together")
 	}
-	if l.Serves != ServesAPI && l.Serves != ServesOps && l.Serves != ServesXKS {
-		return fmt.Errorf("serves is %q; it is \"api\", \"ops\" or \"xks\"", l.Serves)
+	if l.Serves != ServesAPI && l.Serves != ServesOps && l.Serves != ServesXKS && l.Serves != ServesKMIP {
+		return fmt.Errorf("serves is %q; it is \"api\", \"kmip\", \"ops\" or \"xks\"", l.Serves)
 	}
 	if err := l.completeClients(base); err != nil {
 		return err
 	}
-	l.Issued = l.CertFile == "" && !l.PlainHTTP && (l.Serves == ServesAPI || len(l.Names) > 0)
+	l.Issued = l.CertFile == "" && !l.PlainHTTP && (l.Serves == ServesAPI || l.Serves == ServesKMIP || len(l.Names) > 0)
 	if l.Serves == ServesXKS && l.CertFile == "" && !l.PlainHTTP && !l.Issued {
 		return errors.New("give tls_cert_file and tls_key_file, or tls_names, or set plain_http = true (only behind a proxy on this machine)")
 	}

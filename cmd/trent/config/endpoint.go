@@ -12,6 +12,8 @@ const (
 	ServesAPI = "api" // the KMS, IAM and STS APIs
 	ServesOps = "ops" // health and metrics
 	ServesXKS = "xks" // served key stores, to the external key stores of others
+	// ServesKMIP is the secrets of keyrings, to clients with certificates.
+	ServesKMIP = "kmip"
 )
 
 // Uses of the PROXY protocol.
@@ -43,7 +45,9 @@ func (l *Listener) completeEndpoint(base string) error {
 		return errors.New("proxy_protocol and trusted_proxies (the addresses of the load balancers) go together")
 	case l.TLSBefore && (!l.PlainHTTP || l.ProxyProtocol != ProxyRequired):
 		return errors.New("tls_terminated needs plain_http = true and proxy_protocol = \"required\": only the load balancer may connect")
-	case l.Serves == ServesXKS && (l.EndpointID != "" || l.EndpointPolicyFile != "" || l.Console):
+	case l.Serves == ServesKMIP && l.PlainHTTP:
+		return errors.New("KMIP needs TLS that ends at the node, which checks the client's certificate: leave plain_http out")
+	case (l.Serves == ServesXKS || l.Serves == ServesKMIP) && (l.EndpointID != "" || l.EndpointPolicyFile != "" || l.Console):
 		return errors.New("console, endpoint_id and endpoint_policy_file are for listeners of the API")
 	case l.Serves == ServesOps && (l.EndpointID != "" || l.EndpointPolicyFile != "" || l.ProxyProtocol != proxyOff || l.Console):
 		return errors.New("console, endpoint_id, endpoint_policy_file and proxy_protocol are for listeners of the API")

@@ -42,6 +42,8 @@ func Command() *cobra.Command {
 	f.StringVar(&o.Account, "account", "111122223333", "id of the account")
 	f.BoolVar(&o.TLS, "tls", false, "serve HTTPS with a certificate authority made in the data directory")
 	f.BoolVar(&o.XKS, "xks", false, "serve a key foo to external key stores, on the address of the API; how is written to <data>/xks.json")
+	f.BoolVar(&o.KMIP, "kmip", false, "serve KMIP; a client's certificate and pykmip.conf are written to <data>/kmip")
+	f.StringVar(&o.KMIPListen, "kmip-listen", "127.0.0.1:5696", "address of KMIP; further nodes take the next ports")
 	f.StringArrayVar(&o.Routes, "route", nil, "way to the proxy of an external key store, HOST=ADDRESS[,CA-FILE]; without one it must have a public address")
 	f.StringVar(&o.AccessKey, "access-key", "", "access key id to use (random if not given)")
 	f.StringVar(&o.SecretKey, "secret-key", "", "secret access key to use (random if not given)")

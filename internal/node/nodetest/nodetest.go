@@ -18,7 +18,7 @@ import (
 )
 
 // Config returns the configuration of an embedded node in a temporary directory.
-func Config(t *testing.T) *config.File {
+func Config(t testing.TB) *config.File {
 	t.Helper()
 	testutil.NotQuick(t)
 	dir := t.TempDir()
