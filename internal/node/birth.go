@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -126,4 +128,11 @@ func (b *Birth) takePlace(staged string) error {
 		return fmt.Errorf("remove the old cluster's certificate, %s: %w", certificate, err)
 	}
 	return durable.SyncDir(b.Config.DataDir)
+}
+
+// OwnsFile reports whether an entry of the data directory is one that a node opens and that an offline
+// command may have written, also one that was killed.
+func OwnsFile(name string) bool {
+	return strings.HasPrefix(name, "raft.") ||
+		slices.Contains([]string{"raft", "hsm", "node-id", "usage.db", certificateFile, joinKeyFile, AuditHeadFile, AuditKeyFile}, name)
 }

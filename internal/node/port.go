@@ -51,7 +51,12 @@ func (n *Node) openPort(id string, machine *fsm.FSM, cc *cluster.Config) (err er
 	cc.Recall = n.wire.Recall
 	// No read depends on the lease, and a short one makes leaders on loaded machines step down.
 	cc.HeartbeatTimeout, cc.ElectionTimeout, cc.LeaseTimeout = c.Timeout, c.Timeout, c.Timeout
-	cc.Transport = func(cluster.Identity) (raft.Transport, error) {
+	cc.Transport = func(id cluster.Identity) (raft.Transport, error) {
+		// A restore that was killed at its last step leaves the old cluster's certificate, with which
+		// no node could join. The node issues itself a new one.
+		if creds != nil && id.ClusterID != "" && creds.ClusterID != id.ClusterID {
+			n.wire.SetCredentials(nil)
+		}
 		// The transport logs single connections; Raft itself logs which peer it cannot reach.
 		return n.wire.Raft(hclog.NewNullLogger()), nil
 	}

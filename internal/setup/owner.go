@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/internal/node"
 )
 
 // KeepOwner lets root work on the files of a node that runs as another user, the owner of the data
@@ -24,9 +24,7 @@ func KeepOwner(cfg *config.File, log *slog.Logger) (handBack func()) {
 	audit := lookAt(cfg.Audit.Dir)
 	return func() {
 		// Whatever else belonged to root before stays so: it may be a PIN or a recovery key.
-		err := errors.Join(audit.give(data.owner, func(string) bool { return true }), data.give(data.owner, func(name string) bool {
-			return name == "raft" || name == "hsm" || strings.HasPrefix(name, "raft.")
-		}))
+		err := errors.Join(audit.give(data.owner, func(string) bool { return true }), data.give(data.owner, node.OwnsFile))
 		if err != nil {
 			log.Error("files belong to root that the node has to open: change their owner with chown -R before you start it",
 				"owner", data.owner.Uid, "directories", []string{cfg.DataDir, cfg.Audit.Dir}, "error", err)

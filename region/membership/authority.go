@@ -36,10 +36,12 @@ func (m *Members) EnsureAuthority(ctx context.Context) (*fsm.State, error) {
 		return nil, fmt.Errorf("seal the key of the certificate authority: %w", err)
 	}
 	body := &fsm.PutAuthority{Authority: fsm.Authority{Version: version, Cert: cert, Domain: d.Version, Key: sealed, CreatedAt: now.UnixMilli()}}
-	if err := m.service.ProposeSetup(ctx, body); err != nil {
-		return nil, err
+	// The listeners and the cluster port both ask at the first start, and only one proposal counts.
+	refused := m.service.ProposeSetup(ctx, body)
+	if st, err = m.service.View(ctx); refused != nil && (err != nil || st.Authority() == nil) {
+		return nil, refused
 	}
-	return m.service.View(ctx)
+	return st, err
 }
 
 // certificates are what a node receives: its own certificate and those of the authorities, DER, newest last.

@@ -74,6 +74,10 @@ func TestRootLeavesFilesToTheNodesUser(t *testing.T) {
 				_ = os.Lchown(path, user, user) // the check below finds a failure
 			}
 		})
+		// An earlier attempt that was killed has left this to root.
+		if err := os.Chown(filepath.Join(s.File.DataDir, "node-id"), 0, 0); err != nil {
+			t.Fatal(err)
+		}
 		testutil.Must(s.Trent("", "", args...))(t)
 		each(func(path string, owner uint32) {
 			if (owner == user) == (path == s.File.HSM.PINFile) {
