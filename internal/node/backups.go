@@ -42,7 +42,7 @@ type savedSnapshot struct {
 	index uint64
 }
 
-// saveSnapshots saves a snapshot whenever the last good one is old enough or continuous backup needs one, until ctx
+// saveSnapshots saves a snapshot whenever the last good one is old enough or will no longer do, until ctx
 // ends. It hands the newest to the command until that succeeds. A node that was away saves one at once.
 func (n *Node) saveSnapshots(ctx context.Context) {
 	last := n.lastSaved()
@@ -66,14 +66,14 @@ func (n *Node) saveSnapshots(ctx context.Context) {
 	var unshipped savedSnapshot
 	for wait(pause) {
 		failed := false
-		if time.Since(last) >= n.cfg.Backup.Interval || n.shipper != nil && n.shipper.NeedsSnapshot(unshipped.index) {
+		if time.Since(last) >= n.cfg.Backup.Interval || n.needsSnapshot(unshipped.index) {
 			if s, err := n.saveOne(ctx); err == nil {
 				unshipped, last = s, s.taken
 			} else if failed = true; ctx.Err() == nil {
 				n.log.Error("no snapshot was saved", "error", err, "again in", saveAgain)
 			}
 		}
-		if pause = n.cfg.Backup.Interval - time.Since(last); failed {
+		if pause = min(n.cfg.Backup.Interval-time.Since(last), saveAgain); failed {
 			pause = saveAgain
 		}
 		if unshipped.path == "" {
@@ -91,6 +91,47 @@ func (n *Node) saveSnapshots(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// needsSnapshot reports whether a snapshot is due before its time: the newest is of another cluster, or
+// does not open with the region's present domain key and recovery keys.
+func (n *Node) needsSnapshot(unshipped uint64) bool {
+	if n.shipper != nil {
+		return n.shipper.NeedsSnapshot(unshipped)
+	}
+	have, _ := n.savedSnapshots()
+	st := n.cluster.State()
+	if len(have) == 0 || st.Region() == nil || st.ActiveDomainKey() == nil {
+		return false
+	}
+	newest := have[len(have)-1]
+	if at, err := n.savedAt(newest); err != nil || at.After(time.Now()) {
+		return false // a clock was ahead: each new snapshot would only push out an old one
+	}
+	from, err := os.Open(newest)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = from.Close() }()
+	f, err := backup.Open(from)
+	if err != nil || f.Header.ClusterID != st.Region().ClusterID {
+		return true
+	}
+	return st.Index() > f.Header.Index && !slices.Equal(openedBy(&f.Header), openedBy(region.BackupHeader(st)))
+}
+
+// openedBy names the oldest domain key version that a snapshot needs, and the recovery keys that give it.
+func openedBy(h *backup.Header) (names []string) {
+	for _, d := range h.DomainKeys[:min(1, len(h.DomainKeys))] {
+		names = append(names, d.ID)
+		for _, w := range d.Wrapped {
+			if forRecoveryKey(w) {
+				names = append(names, w.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // lastSaved returns when the newest snapshot was taken that an earlier process saved and shipped, zero if there is none.

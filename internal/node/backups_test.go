@@ -1,6 +1,9 @@
 package node_test
 
 import (
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"os"
@@ -98,4 +101,27 @@ func TestFailedUploadIsNoSuccess(t *testing.T) {
 	if err := s.Node.SaveSnapshot(t.Context()); err != nil || s.Node.LastSaved().IsZero() {
 		t.Errorf("SaveSnapshot = %v with last success %v, want one", err, s.Node.LastSaved())
 	}
+}
+
+// A snapshot that the recovery key does not open must not pass for a backup until the next is due.
+func TestNewRecoveryKeyMakesASnapshotDue(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Serve(t, nodetest.Config(t))
+	s.File.Backup = &config.Backup{Directory: t.TempDir(), Keep: 1}
+	save := func() {
+		if err := s.Node.SaveSnapshot(t.Context()); err != nil || s.Node.NeedsSnapshot() {
+			t.Fatalf("SaveSnapshot = %v, and another is due: %t", err, s.Node.NeedsSnapshot())
+		}
+	}
+	save()
+	testutil.Must(s.KMS().CreateKey(t.Context(), nil))(t)
+	if s.Node.NeedsSnapshot() {
+		t.Error("a new KMS key makes a snapshot due")
+	}
+	key := testutil.Must(rsa.GenerateKey(rand.Reader, 3072))(t)
+	testutil.Must(s.Node.Members().AddRecoveryKey(t.Context(), testutil.Must(x509.MarshalPKIXPublicKey(&key.PublicKey))(t)))(t)
+	if !s.Node.NeedsSnapshot() {
+		t.Error("no snapshot is due after a recovery key was registered")
+	}
+	save()
 }

@@ -57,6 +57,9 @@ func (n *Node) SaveSnapshot(ctx context.Context) error {
 	return n.shipSnapshot(ctx, s)
 }
 
+// NeedsSnapshot reports whether a scheduled snapshot is due before its time.
+func (n *Node) NeedsSnapshot() bool { return n.needsSnapshot(0) }
+
 // LastSaved returns the time of the last success as a node that starts finds it.
 func (n *Node) LastSaved() time.Time { return n.lastSaved() }
 

@@ -24,7 +24,7 @@ var riskTable = []risk{
 	{"backup_not_shipped", ofAllNodes, (*Node).backupNotShipped,
 		"Set command in a node's backup block to a program that copies its last argument to another site. If one is set, the node's log says why it fails."},
 	{"dead_voter", ofRegion, (*Node).deadVoters,
-		"Start the node again. If its machine is lost, join a new node and then run 'trent operator remove'."},
+		"Start the node again. If its machine is lost, run 'trent operator remove' and then join a new node."},
 	{"too_few_voters", ofRegion, (*Node).tooFewVoters,
 		"Add nodes until there are three: 'trent operator join-token create', then 'trent operator join' on each."},
 	{"even_voters", ofRegion, (*Node).evenVoters,

@@ -58,11 +58,12 @@ func SealedKeyOf(f *backup.File) (*operator.SealedKey, error) {
 	return nil, fmt.Errorf("%w: it does not name the domain key version that it is sealed under", backup.ErrFile)
 }
 
+func forRecoveryKey(w backup.Wrapped) bool { return strings.HasPrefix(w.Name, "recovery-") }
+
 // SnapshotWarning says what a snapshot depends on if no recovery key opens it, and is empty otherwise. nodes is the
 // number of the region's nodes, 0 if unknown.
 func SnapshotWarning(h *backup.Header, nodes int) string {
-	offline := func(w backup.Wrapped) bool { return strings.HasPrefix(w.Name, "recovery-") }
-	if !slices.ContainsFunc(h.DomainKeys, func(d backup.DomainKey) bool { return !slices.ContainsFunc(d.Wrapped, offline) }) {
+	if !slices.ContainsFunc(h.DomainKeys, func(d backup.DomainKey) bool { return !slices.ContainsFunc(d.Wrapped, forRecoveryKey) }) {
 		return ""
 	}
 	only := "the HSMs of the region's nodes can. If they are lost"
