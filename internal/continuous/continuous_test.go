@@ -509,3 +509,41 @@ func TestUntil(t *testing.T) {
 		}
 	})
 }
+
+// A segment that cannot be opened for want of a key is no bad segment: without it keys would be lost.
+func TestMissingKeyIsNotTheSegmentsFault(t *testing.T) {
+	run(t, func(l *lab) {
+		l.add("a")
+		l.change(1, settle)
+		_, err := continuous.Replay(l.Context(), l.target, region.BackupHeader(l.base), l.first(), time.Time{},
+			func(*backup.DomainKey, *backup.File) ([]byte, error) { return nil, continuous.ErrNoDomainKey })
+		if err == nil || !strings.Contains(err.Error(), "give both") || strings.Contains(err.Error(), "move it") {
+			l.Errorf("Replay = %v, want to be asked for the other recovery key", err)
+		}
+	})
+}
+
+// A rehearsal's snapshot has a higher index than any of the region's, however old it is.
+func TestNewestSnapshotIsNoRehearsal(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	save := func(cluster string, index uint64, day int64) string {
+		h := &backup.Header{Region: "r", ClusterID: cluster, Index: index, CreatedAt: day * 24 * time.Hour.Milliseconds()}
+		var b bytes.Buffer
+		path := filepath.Join(dir, fmt.Sprint(index, ".snapshot"))
+		err := backup.Write(&b, h, make([]byte, backup.KeySize), fileKey, func(io.Writer) error { return nil })
+		if err := errors.Join(err, os.WriteFile(path, b.Bytes(), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	save("first", 10, 1)
+	want := save("restored", 1<<32, 2)
+	if got, err := continuous.NewestSnapshot(dir, "r", time.Time{}); got != want {
+		t.Errorf("NewestSnapshot = %q, %v, want %q", got, err, want)
+	}
+	later := save("first", 20, 3)
+	if got, err := continuous.NewestSnapshot(dir, "r", time.Time{}); err == nil || !strings.Contains(err.Error(), later) {
+		t.Errorf("NewestSnapshot = %q, %v, want an error that names %s", got, err, later)
+	}
+}

@@ -20,6 +20,9 @@ import (
 // OpenFunc returns the key of a file that is sealed under a domain key version.
 type OpenFunc func(d *backup.DomainKey, f *backup.File) ([]byte, error)
 
+// ErrNoDomainKey is for an OpenFunc that cannot get the domain key version. The file is not at fault.
+var ErrNoDomainKey = errors.New("its domain key is not at hand")
+
 // Record is an audit record of the change at an index.
 type Record struct {
 	Index uint64

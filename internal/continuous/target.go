@@ -2,6 +2,7 @@ package continuous
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -14,6 +15,9 @@ import (
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/fsm"
 )
+
+// clockSlack is how far the clocks of two clusters may differ, in milliseconds.
+const clockSlack = 60_000
 
 // filesIn lists the files with a suffix in and below a copy of the backup target.
 func filesIn(dir, suffix string) (paths []string, err error) {
@@ -37,16 +41,24 @@ func NewestSnapshot(dir, region string, until time.Time) (string, error) {
 		return "", err
 	}
 	var (
-		newest string
-		index  uint64
+		newest  string
+		headers = map[string]backup.Header{}
 	)
 	for _, path := range paths {
 		h, err := readHeader(path, false)
 		if err != nil {
 			return "", fmt.Errorf("snapshot %s: %w; move it out of the directory to restore from the others", path, err)
 		}
-		if h.Region == region && h.Index > index && before(h.RegionTime, until) {
-			newest, index = path, h.Index
+		if h.Region == region && before(h.RegionTime, until) {
+			if headers[path] = h; h.Index > headers[newest].Index {
+				newest = path
+			}
+		}
+	}
+	for _, path := range paths {
+		if h, ok := headers[path]; ok && h.ClusterID != headers[newest].ClusterID && h.CreatedAt > headers[newest].CreatedAt+clockSlack {
+			return "", fmt.Errorf("snapshot %s has the highest index, but %s is younger and of another cluster. "+
+				"One of the two may be a rehearsal: move its snapshots and segments out of the directory", newest, path)
 		}
 	}
 	switch {
@@ -72,6 +84,9 @@ type found struct {
 
 // segmentError names a segment that cannot be used. Once it is moved away, it counts as missing.
 func segmentError(path string, cause error) error {
+	if errors.Is(cause, ErrNoDomainKey) { // the segment may be good: moving it away would lose keys
+		return fmt.Errorf("segment %s: %w. If the recovery key was replaced, give both the old and the new one", path, cause)
+	}
 	return fmt.Errorf("segment %s: %w. Put a good copy in its place, or move it out of the directory to restore without it", path, cause)
 }
 
@@ -118,7 +133,7 @@ func (r *replay) list(dir string, snapshot *backup.Header) (all []found, err err
 		}
 		r.Highest = max(r.Highest, h.Index)
 	}
-	if outlived > began+time.Minute.Milliseconds() { // clocks differ
+	if outlived > began+clockSlack {
 		return nil, fmt.Errorf("segment %s is foreign: its cluster still served after cluster %s, the snapshot's, had begun. "+
 			"One of the two may be a rehearsal: move its snapshots and segments out of the directory", outlivedIn, snapshot.ClusterID)
 	}

@@ -40,6 +40,8 @@ type history struct {
 	Gaps []string
 	// Newest is the highest index in any of the audit logs.
 	Newest uint64
+	// End is the time of their last record.
+	End time.Time
 }
 
 // record is the part of an audit record that is read.
@@ -112,7 +114,7 @@ func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64, earli
 		if !report.OK() {
 			t.Gaps = append(t.Gaps, fmt.Sprintf("the audit log in %s was changed, cut off or damaged: see 'trent audit verify'", dir))
 		}
-		records, back, err := recordsSince(ctx, dir, snapshotIndex)
+		records, back, err := t.recordsSince(ctx, dir, snapshotIndex)
 		if err != nil {
 			return nil, err
 		}
@@ -137,7 +139,7 @@ func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64, earli
 
 // recordsSince reads the changes in one log since a snapshot. back is the index of its last change before those, 0 if it
 // does not reach back to the snapshot.
-func recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []record, back uint64, err error) {
+func (t *history) recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []record, back uint64, err error) {
 	f := audit.Filter{Limit: 1000}
 	for {
 		page, err := audit.Search(ctx, dir, f)
@@ -146,6 +148,9 @@ func recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []
 		}
 		for i := range page.Entries {
 			e := &page.Entries[i]
+			if e.EventTime.After(t.End) {
+				t.End = e.EventTime
+			}
 			switch {
 			case e.Index == 0:
 				continue // not a change

@@ -3,10 +3,12 @@ package restore
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/recovery"
+	"github.com/trentkms/trent/internal/continuous"
 	"github.com/trentkms/trent/region"
 )
 
@@ -24,6 +26,9 @@ func (o *opener) open(ctx context.Context, d *backup.DomainKey, f *backup.File) 
 	if !known {
 		var err error
 		if domain, err = o.find(ctx, d); err != nil {
+			if f.Header.Segment != nil {
+				err = fmt.Errorf("%w: %w", continuous.ErrNoDomainKey, err)
+			}
 			return nil, err
 		}
 		o.offline[d.ID] = domain

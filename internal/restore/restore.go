@@ -23,6 +23,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/recovery"
+	"github.com/trentkms/trent/hsm/soft"
 	"github.com/trentkms/trent/internal/continuous"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/terminal"
@@ -61,6 +62,10 @@ type Report struct {
 	Lost    []Change `json:"lost"`
 	// Complete says that the audit logs have no gaps. Otherwise the three lists are only what is known.
 	Complete bool `json:"complete"`
+	// LogsEnd is the time of the last record in the audit logs. Nothing shows that they are not old copies.
+	LogsEnd time.Time `json:"logsEnd,omitzero"`
+	// HSMError says why a dry run has checked the backup only, and not the HSM.
+	HSMError string `json:"hsmError,omitempty"`
 	// Federations are regions that this one was federated with since: they know it, and it does not know them.
 	Federations []string `json:"federations,omitempty"`
 	// Keyless says that the snapshot is from before the region had its signing key, by which others would know it.
@@ -102,10 +107,14 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	named := r.File
 	if err := r.choose(cfg); err != nil {
 		return nil, err
 	}
 	if _, err := CheckDigest(r.File); err != nil { // before anything in it is believed
+		if r.File != named {
+			err = fmt.Errorf("snapshot %s: %w. Fetch it again, or move it out of the directory to begin with an older one", r.File, err)
+		}
 		return nil, err
 	}
 	report, from, err := r.read(ctx, cfg, keys)
@@ -196,10 +205,20 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 	log := terminal.NewLoggerFrom("warn", cfg.Log)
 	o := &opener{keys: keys, offline: map[string]*recovery.Domain{}}
 	defer o.wipe()
-	if module, openErr := node.OpenHSM(cfg, !r.DryRun, log); openErr == nil {
+	untried := ""
+	switch module, openErr := node.OpenHSM(cfg, !r.DryRun, log); {
+	case openErr == nil:
 		o.module = module
 		defer func() { err = errors.Join(err, module.Close()) }()
-	} else if !r.DryRun || len(keys) == 0 {
+	case errors.Is(openErr, soft.ErrNoToken) && len(keys) == 0:
+		return nil, nil, fmt.Errorf("%s has no HSM of the region: give the recovery key (--recovery-key or --share)", cfg.DataDir)
+	case errors.Is(openErr, soft.ErrNoToken): // the restore would create it
+		if err := node.CheckHSM(ctx, cfg, log); err != nil {
+			untried = err.Error()
+		}
+	case r.DryRun && len(keys) > 0:
+		untried = openErr.Error()
+	default:
 		return nil, nil, openErr
 	}
 	open := func(d *backup.DomainKey, f *backup.File) ([]byte, error) { return o.open(ctx, d, f) }
@@ -218,7 +237,7 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 	if err != nil {
 		return nil, nil, err
 	}
-	report := &Report{Snapshot: headerReport(h), NotRevived: []string{}}
+	report := &Report{Snapshot: headerReport(h), NotRevived: []string{}, HSMError: untried}
 	report.Snapshot.count(st)
 	from = &continuous.Replayed{State: st, Latest: st, DomainKeys: h.DomainKeys}
 	if r.Segments != "" {
@@ -257,7 +276,7 @@ func (r *Options) judge(ctx context.Context, report *Report, from *continuous.Re
 		t.Gaps = slices.Insert(t.Gaps, 0, "what happened is unknown after "+report.Replay.Covered.Format(time.RFC3339))
 	}
 	report.Reapply, report.Lost, report.Gaps = t.Revoked, t.Lost, t.Gaps
-	report.Complete = len(t.Gaps) == 0
+	report.Complete, report.LogsEnd = len(t.Gaps) == 0, t.End
 	report.Federations = t.lostFederations(st)
 	report.Keyless = st.RegionKeys() == nil
 	t.Keys = slices.DeleteFunc(t.Keys, func(ref fsm.KeyRef) bool { return st.Key(ref.Account, ref.ID) == nil })

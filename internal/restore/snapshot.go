@@ -72,6 +72,9 @@ func (r *Snapshot) count(st *fsm.State) {
 
 // Inspect reads, decrypts and checks a whole snapshot. open returns the file's key.
 func Inspect(path string, open func(*backup.File) ([]byte, error)) (*Snapshot, error) {
+	if err := refuseDirectory(path); err != nil {
+		return nil, err
+	}
 	h, st, err := node.ReadSnapshot(path, open)
 	if err != nil {
 		return nil, err
@@ -83,6 +86,9 @@ func Inspect(path string, open func(*backup.File) ([]byte, error)) (*Snapshot, e
 
 // CheckDigest reads a snapshot without decrypting it. That detects damage, but not forgery.
 func CheckDigest(path string) (*Snapshot, error) {
+	if err := refuseDirectory(path); err != nil {
+		return nil, err
+	}
 	from, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -96,4 +102,12 @@ func CheckDigest(path string) (*Snapshot, error) {
 		return nil, err
 	}
 	return headerReport(&f.Header), nil
+}
+
+// refuseDirectory keeps a copy of the backup target from being reported as a damaged snapshot.
+func refuseDirectory(path string) error {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return fmt.Errorf("%s is a directory: name a snapshot in it, or check all of it with 'trent operator snapshot restore --dry-run'", path)
+	}
+	return nil
 }

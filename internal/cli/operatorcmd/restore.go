@@ -153,6 +153,12 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 		terminal.Say(&b, "%s since then: those that no audit log shows are undone\n", known(len(report.NotRevived), "deletion"))
 	}
 	terminal.Say(&b, "%s since then undone, such as revocations: repeat what is listed under \"To do again\"\n", known(len(report.Reapply), "change"))
+	if !report.LogsEnd.IsZero() {
+		terminal.Say(&b, "the audit logs end at %s: if the region served after that, later changes are not counted\n", report.LogsEnd.UTC().Format(time.RFC3339))
+	}
+	if report.HSMError != "" {
+		terminal.Say(&b, "WARNING: only the backup was checked, not this node's HSM: %s\n", report.HSMError)
+	}
 	for _, g := range report.Gaps {
 		terminal.Say(&b, "WARNING: %s\n", g)
 	}
