@@ -209,6 +209,8 @@ func (x *queryExchange) Wipe(out any) {
 	switch o := out.(type) {
 	case *iam.CreateAccessKeyOutput:
 		o.AccessKey.SecretAccessKey.Wipe()
+	case *iam.CreateTokenOutput:
+		o.Token.Secret.Wipe()
 	case *iam.AssumeRoleOutput:
 		o.Credentials.SecretAccessKey.Wipe()
 	case *iam.AssumeRoleWithWebIdentityOutput:

@@ -183,6 +183,7 @@ func newReferenceLab(t *testing.T) *referenceLab {
 		"PermissionsBoundary": managed, "AssumeRolePolicyDocument": allKMS, "AccessKeyId": user.id, "Status": "Active", "VersionId": "v1",
 		"OpenIDConnectProviderArn": provider, "Url": "https://idp.example", "ClientID": "app", "KeySet": "{}", "ThumbprintList": []any{strings.Repeat("0", 40)},
 		"CertificateId": strings.Repeat("A", 32), "CertificateBody": "x",
+		"ServiceName": "vault", "ServiceSpecificCredentialId": strings.Repeat("A", 20),
 		"PolicySourceArn": userARN("app"), "ActionNames": []any{"kms:Encrypt"}, "PolicyInputList": []any{allKMS},
 
 		"RoleArn": role, "RoleSessionName": "s1", "Name": "guest", "ExternalId": "x1", "SourceIdentity": "alice", "TransitiveTagKeys": []any{"team"},

@@ -32,6 +32,7 @@ func operations() []*query.Operation {
 		query.Repeatable(query.Row{Name: "CreatePolicyVersion", Write: true, Request: []string{"PolicyArn", "PolicyDocument", "SetAsDefault"}, Response: []string{"PolicyVersion"}}, service.CreatePolicyVersion, service.CreatePolicyVersionAgain),
 		query.Repeatable(query.Row{Name: "CreateRole", Write: true, Request: []string{"Path", "RoleName", "AssumeRolePolicyDocument", "Description", "MaxSessionDuration", "PermissionsBoundary", "Tags"}, Response: []string{"Role"}}, service.CreateRole, service.CreateRoleAgain),
 		query.Repeatable(query.Row{Name: "CreateServiceLinkedRole", Write: true, Request: []string{"AWSServiceName", "Description", "CustomSuffix"}, Response: []string{"Role"}}, service.CreateServiceLinkedRole, service.CreateServiceLinkedRoleAgain),
+		query.Recorded(query.Unrepeated(query.Define(query.Row{Name: "CreateServiceSpecificCredential", Write: true, Request: []string{"UserName", "ServiceName", "CredentialAgeDays"}}, service.CreateToken)), shownToken, "ServiceSpecificCredential"),
 		query.Repeatable(query.Row{Name: "CreateUser", Write: true, Request: []string{"Path", "UserName", "PermissionsBoundary", "Tags"}, Response: []string{"User"}}, service.CreateUser, service.CreateUserAgain),
 		query.Define(query.Row{Name: "DeleteAccessKey", Write: true, Request: []string{"UserName", "AccessKeyId"}}, service.DeleteAccessKey),
 		query.Define(query.Row{Name: "DeleteGroup", Write: true, Request: []string{"GroupName"}}, service.DeleteGroup),
@@ -44,6 +45,7 @@ func operations() []*query.Operation {
 		query.Define(query.Row{Name: "DeleteRolePermissionsBoundary", Write: true, Bounded: true, Request: []string{"RoleName"}}, iam.DeleteBoundary[iam.OfRole]),
 		query.Define(query.Row{Name: "DeleteRolePolicy", Write: true, Bounded: true, Request: []string{"RoleName", "PolicyName"}}, iam.DeleteInlinePolicy[iam.OfRole]),
 		query.Repeatable(query.Row{Name: "DeleteServiceLinkedRole", Write: true, Request: []string{"RoleName"}, Response: []string{"DeletionTaskId"}}, service.DeleteServiceLinkedRole, service.DeleteServiceLinkedRoleAgain),
+		query.Define(query.Row{Name: "DeleteServiceSpecificCredential", Write: true, Request: []string{"UserName", "ServiceSpecificCredentialId"}}, service.DeleteToken),
 		query.Define(query.Row{Name: "DeleteSigningCertificate", Write: true, Request: []string{"UserName", "CertificateId"}}, service.DeleteSigningCertificate),
 		query.Define(query.Row{Name: "DeleteUser", Write: true, Request: []string{"UserName"}}, service.DeleteUser),
 		query.Define(query.Row{Name: "DeleteUserPermissionsBoundary", Write: true, Bounded: true, Request: []string{"UserName"}}, iam.DeleteBoundary[iam.OfUser]),
@@ -86,7 +88,7 @@ func operations() []*query.Operation {
 		query.Define(query.Row{Name: "ListRoleTags", Request: []string{"RoleName", "Marker", "MaxItems"}}, iam.ListIdentityTags[iam.OfRole]),
 		query.Define(query.Row{Name: "ListRoles", Request: []string{"PathPrefix", "Marker", "MaxItems"}}, service.ListRoles),
 		query.Define(query.Row{Name: "ListSSHPublicKeys", Request: []string{"UserName", "Marker", "MaxItems"}}, service.ListSSHPublicKeys),
-		query.Define(query.Row{Name: "ListServiceSpecificCredentials", Request: []string{"UserName", "ServiceName", "AllUsers", "Marker", "MaxItems"}}, service.ListServiceSpecificCredentials),
+		query.Define(query.Row{Name: "ListServiceSpecificCredentials", Request: []string{"UserName", "ServiceName", "AllUsers", "Marker", "MaxItems"}}, service.ListTokens),
 		query.Define(query.Row{Name: "ListSigningCertificates", Request: []string{"UserName", "Marker", "MaxItems"}}, service.ListCertificates),
 		query.Define(query.Row{Name: "ListUserPolicies", Request: []string{"UserName", "Marker", "MaxItems"}}, iam.ListInlinePolicies[iam.OfUser]),
 		query.Define(query.Row{Name: "ListUserTags", Request: []string{"UserName", "Marker", "MaxItems"}}, iam.ListIdentityTags[iam.OfUser]),
@@ -129,4 +131,9 @@ func shownKey(out *iam.CreateAccessKeyOutput) *iam.AccessKeyRecord {
 	return &iam.AccessKeyRecord{AccessKey: iam.AccessKeyMetadata{
 		UserName: k.UserName, AccessKeyID: k.AccessKeyID, Status: k.Status, CreateDate: k.CreateDate,
 	}}
+}
+
+// shownToken is what the record of CreateServiceSpecificCredential shows: all but the secret.
+func shownToken(out *iam.CreateTokenOutput) *iam.TokenRecord {
+	return &iam.TokenRecord{Token: out.Token.Token}
 }

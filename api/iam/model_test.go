@@ -14,18 +14,22 @@ import (
 
 // absent are members of the model that this service never has, and an operation that the model does not have, with the reason.
 var absent = map[string]string{
-	"PutOpenIDConnectProviderKeys":                   "an addition of this service",
-	"User.PasswordLastUsed":                          "there is no console sign-in",
-	"Role.SourceRoleTemplate":                        "there are no role templates",
-	"RoleDetail.RoleLastUsed":                        "not recorded",
-	"RoleDetail.SourceRoleTemplate":                  "there are no role templates",
-	"EvaluationResult.EvalDecisionDetails":           "the statements say it",
-	"EvaluationResult.OrganizationsDecisionDetail":   "there are no organizations",
-	"EvaluationResult.ResourceSpecificResults":       "every resource has a result of its own",
-	"SimulatePrincipalPolicy.ResourceHandlingOption": "for EC2 alone",
-	"SimulateCustomPolicy.ResourceHandlingOption":    "for EC2 alone",
-	"Statement.StartPosition":                        "not known once a policy is compiled",
-	"Statement.EndPosition":                          "not known once a policy is compiled",
+	"PutOpenIDConnectProviderKeys":                             "an addition of this service",
+	"User.PasswordLastUsed":                                    "there is no console sign-in",
+	"ServiceSpecificCredential.ServiceUserName":                "a token needs no name",
+	"ServiceSpecificCredential.ServiceCredentialAlias":         "a token needs no name",
+	"ServiceSpecificCredentialMetadata.ServiceUserName":        "a token needs no name",
+	"ServiceSpecificCredentialMetadata.ServiceCredentialAlias": "a token needs no name",
+	"Role.SourceRoleTemplate":                                  "there are no role templates",
+	"RoleDetail.RoleLastUsed":                                  "not recorded",
+	"RoleDetail.SourceRoleTemplate":                            "there are no role templates",
+	"EvaluationResult.EvalDecisionDetails":                     "the statements say it",
+	"EvaluationResult.OrganizationsDecisionDetail":             "there are no organizations",
+	"EvaluationResult.ResourceSpecificResults":                 "every resource has a result of its own",
+	"SimulatePrincipalPolicy.ResourceHandlingOption":           "for EC2 alone",
+	"SimulateCustomPolicy.ResourceHandlingOption":              "for EC2 alone",
+	"Statement.StartPosition":                                  "not known once a policy is compiled",
+	"Statement.EndPosition":                                    "not known once a policy is compiled",
 }
 
 // TestTableAgainstTheSDK: every operation is one of the model, and every member of the model has its place.

@@ -135,6 +135,14 @@ var heavyIAM = map[string]heavy{
 	"DeleteRolePermissionsBoundary": with(identity("DeleteRolePermissionsBoundary", "RoleName", "{role}"), first("PutRolePermissionsBoundary", "&PermissionsBoundary=arn:aws:iam::111122223333:policy/p0")),
 	"DeleteRolePolicy":              with(identity("DeleteRolePolicy", "RoleName", "{role}", "PolicyName", "p"), first("PutRolePolicy", "&PolicyDocument="+inline)),
 	"DeleteSigningCertificate":      {body: func(l *heavyLab) string { return l.certificate("DeleteSigningCertificate") }},
+
+	"CreateServiceSpecificCredential": identity("CreateServiceSpecificCredential", "UserName", "{user}", "ServiceName", "vault"),
+	"DeleteServiceSpecificCredential": {body: func(l *heavyLab) string {
+		user := anew["{user}"](l)
+		id := fromXML(l.iam("CreateServiceSpecificCredential", "UserName", user, "ServiceName", "vault"), "ServiceSpecificCredentialId")
+		return form("2010-05-08", "DeleteServiceSpecificCredential", "UserName", user, "ServiceSpecificCredentialId", id)
+	}},
+
 	"DeleteUser":                    identity("DeleteUser", "UserName", "{user}"),
 	"DeleteUserPermissionsBoundary": with(identity("DeleteUserPermissionsBoundary", "UserName", "{user}"), first("PutUserPermissionsBoundary", "&PermissionsBoundary=arn:aws:iam::111122223333:policy/p0")),
 	"DeleteUserPolicy":              with(identity("DeleteUserPolicy", "UserName", "{user}", "PolicyName", "p"), first("PutUserPolicy", "&PolicyDocument="+inline)),

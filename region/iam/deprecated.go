@@ -22,3 +22,19 @@ type SigningCertificatesOutput struct {
 func (s Service) ListSigningCertificates(_ context.Context, c *region.Call, in *UnissuedInput) (*SigningCertificatesOutput, error) {
 	return &SigningCertificatesOutput{Certificates: []Empty{}}, noneOf(c, in.UserName, in.Marker)
 }
+
+// ServiceSpecificCredentialsOutput lists no credentials.
+//
+// Deprecated: use [ListTokensOutput].
+type ServiceSpecificCredentialsOutput struct {
+	ServiceSpecificCredentials []Empty           `wire:"ServiceSpecificCredentials"`
+	IsTruncated                bool              `wire:"IsTruncated"`
+	Marker                     shape.Opt[string] `wire:"Marker"`
+}
+
+// ListServiceSpecificCredentials returns an empty list.
+//
+// Deprecated: use [Service.ListTokens].
+func (s Service) ListServiceSpecificCredentials(_ context.Context, c *region.Call, in *ServiceSpecificCredentialsInput) (*ServiceSpecificCredentialsOutput, error) {
+	return &ServiceSpecificCredentialsOutput{ServiceSpecificCredentials: []Empty{}}, noneOf(c, in.Of.UserName, in.Of.Marker)
+}

@@ -66,18 +66,6 @@ type ServiceSpecificCredentialsInput struct {
 // Resolve implements Input.
 func (in *ServiceSpecificCredentialsInput) Resolve(r *region.Resolver) error { return in.Of.Resolve(r) }
 
-// ServiceSpecificCredentialsOutput lists no credentials.
-type ServiceSpecificCredentialsOutput struct {
-	ServiceSpecificCredentials []Empty           `wire:"ServiceSpecificCredentials"`
-	IsTruncated                bool              `wire:"IsTruncated"`
-	Marker                     shape.Opt[string] `wire:"Marker"`
-}
-
-// ListServiceSpecificCredentials lists a user's credentials for single services.
-func (s Service) ListServiceSpecificCredentials(_ context.Context, c *region.Call, in *ServiceSpecificCredentialsInput) (*ServiceSpecificCredentialsOutput, error) {
-	return &ServiceSpecificCredentialsOutput{ServiceSpecificCredentials: []Empty{}}, noneOf(c, in.Of.UserName, in.Of.Marker)
-}
-
 // VirtualMFADevicesInput asks for a page of the account's virtual devices.
 type VirtualMFADevicesInput struct {
 	AssignmentStatus shape.Opt[string] `wire:"AssignmentStatus" pattern:"Assigned|Unassigned|Any"`
