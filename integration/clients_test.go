@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/trentkms/trent/integration/trenttest"
@@ -36,7 +37,7 @@ func TestClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("GOFIPS140", "off") // these are not Trent's programs
-	t.Setenv("PATH", built+string(os.PathListSeparator)+os.Getenv("PATH"))
+	t.Setenv("PATH", built+string(os.PathListSeparator)+os.Getenv("PATH")+":/usr/sbin")
 	plugins := filepath.Join(built, "provider", "plugins")
 	t.Setenv("PLUGINS", plugins)
 	t.Setenv("CHECKPOINT_DISABLE", "1") // no update checks
@@ -78,4 +79,14 @@ func TestClients(t *testing.T) {
 			runBlocks(t, dir, commands)
 		})
 	}
+}
+
+// devFlags are the flags of trent dev that a page's commands need.
+func devFlags(blocks [][]string) []string {
+	for _, b := range blocks {
+		if strings.Contains(b[1], "start the node with --vault") {
+			return []string{"--vault"}
+		}
+	}
+	return nil
 }

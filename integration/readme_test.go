@@ -69,7 +69,7 @@ func TestDocumentedCommands(t *testing.T) {
 // runBlocks runs the commands of a page in a directory and returns their output. The programs in done are replaced by ones that do nothing.
 func runBlocks(t *testing.T, dir string, blocks [][]string, done ...string) string {
 	t.Helper()
-	s := trenttest.Start(t, trenttest.Options{Dir: filepath.Join(dir, "trent-data")}) // make run does this
+	s := trenttest.Start(t, trenttest.Options{Dir: filepath.Join(dir, "trent-data"), Args: devFlags(blocks)}) // make run does this
 	var script strings.Builder
 	script.WriteString("set -eu\n")
 	for i, b := range blocks {

@@ -18,6 +18,8 @@ type Env struct {
 	Token    string // of temporary credentials
 	CAFile   string // "" without TLS
 	Host     string
+	// VaultToken is for Vault's API at the same endpoint, "" if it is not served.
+	VaultToken string
 }
 
 // Lines renders the environment as shell commands. It sets the endpoint only for the services that Trent has: the global variable would
@@ -37,6 +39,13 @@ func (e Env) Lines() string {
 	if e.CAFile != "" {
 		export("AWS_CA_BUNDLE", e.CAFile)
 		export("NODE_EXTRA_CA_CERTS", e.CAFile) // of the SDK for JavaScript
+	}
+	if e.VaultToken != "" {
+		export("VAULT_ADDR", e.Endpoint)
+		export("VAULT_TOKEN", e.VaultToken)
+		if e.CAFile != "" {
+			export("VAULT_CACERT", e.CAFile)
+		}
 	}
 	unset := "AWS_SESSION_TOKEN AWS_SECURITY_TOKEN AWS_PROFILE AWS_DEFAULT_PROFILE AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"
 	if e.Token != "" {

@@ -41,6 +41,7 @@ type Options struct {
 	Regions                       string
 	RegionGiven                   bool // whether --region was given
 	Seed                          string
+	Vault                         bool
 	madeTLS                       *devtls.Files // of all nodes of the process; nil until makeTLS
 	door                          *console.Door
 }
@@ -90,6 +91,10 @@ func (o *Options) Run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	defer clear(env.Secret)
+	if err := o.enrolVault(startup, &env, l, n); err != nil {
+		n.Close(context.Background())
+		return err
+	}
 	kmip, err := o.openKMIP(startup, out, env, l, n)
 	if err != nil {
 		n.Close(context.Background())
@@ -215,7 +220,7 @@ func (o *Options) start(ctx context.Context, n *node.Node) (env clientenv.Env, l
 	if err := o.plant(ctx, n); err != nil {
 		return env, nil, err
 	}
-	if l, err = n.OpenAddress(n.Config().Listeners[0], n.DevHandler(o.door)); err != nil {
+	if l, err = n.OpenAddress(n.Config().Listeners[0], o.handler(n)); err != nil {
 		if errors.Is(err, syscall.EADDRINUSE) {
 			err = fmt.Errorf("%w; choose another one with --listen", err)
 		}

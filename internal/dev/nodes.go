@@ -168,6 +168,9 @@ func (o *Options) runNodes(ctx context.Context, out io.Writer) error {
 	startup, cancel := context.WithTimeout(ctx, groupTimeout)
 	defer cancel()
 	env, listeners, err := g.start(startup)
+	if err == nil {
+		err = o.enrolVault(startup, &env, listeners[0], g.nodes[0])
+	}
 	if err != nil {
 		g.close()
 		return err
@@ -371,7 +374,7 @@ func (g *group) serve(ctx context.Context, n *node.Node) (*node.Listener, error)
 	if err := n.ServeAdmin(); err != nil {
 		n.Log().Warn("trent operator cannot reach this node", "error", err)
 	}
-	return n.OpenAddress(n.Config().Listeners[0], n.DevHandler(g.o.door))
+	return n.OpenAddress(n.Config().Listeners[0], g.o.handler(n))
 }
 
 // awaitVoters waits until every node may vote, so that any of them can be killed.

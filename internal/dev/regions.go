@@ -73,6 +73,9 @@ func (o *Options) runRegions(ctx context.Context, out io.Writer) error {
 	if o.HSM != "embedded" {
 		return exit.Usage(errors.New("--regions needs the embedded HSM: one process cannot be logged in to several tokens"))
 	}
+	if o.Vault {
+		return exit.Usage(errors.New("--vault is for one region"))
+	}
 	names, err := o.regionNames()
 	if err != nil {
 		return err

@@ -103,6 +103,17 @@ func (n *Node) healthz(w http.ResponseWriter, r *http.Request) {
 // sends it no new connections but leaves it the existing ones (http-check disable-on-404).
 func (n *Node) readyz(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	reasons, status := n.unready(r)
+	if len(reasons) > 0 {
+		w.WriteHeader(status)
+		_, _ = fmt.Fprintln(w, strings.Join(reasons, "\n"))
+		return
+	}
+	_, _ = fmt.Fprintln(w, "ok")
+}
+
+// unready returns why the node should get no requests, and the status that says so.
+func (n *Node) unready(r *http.Request) ([]string, int) {
 	var reasons []string
 	status := http.StatusServiceUnavailable
 	if n.draining.Load() {
@@ -122,12 +133,7 @@ func (n *Node) readyz(w http.ResponseWriter, r *http.Request) {
 			reasons, status = append(reasons, c.name+": "+c.err.Error()), http.StatusServiceUnavailable
 		}
 	}
-	if len(reasons) > 0 {
-		w.WriteHeader(status)
-		_, _ = fmt.Fprintln(w, strings.Join(reasons, "\n"))
-		return
-	}
-	_, _ = fmt.Fprintln(w, "ok")
+	return reasons, status
 }
 
 func word(err error) string {

@@ -68,6 +68,9 @@ func (n *Node) OpenListener(l *config.Listener) (*Listener, error) {
 	if err != nil {
 		return nil, err
 	}
+	if l.Serves == config.ServesVault {
+		return n.OpenAddress(*l, n.inject.Handler(n.parting(n.vault(via))))
+	}
 	if l.Console {
 		via.Console = n.console(nil, l.SignIns)
 	}

@@ -87,7 +87,7 @@ type Listener struct {
 	PlainHTTP  bool   `hcl:"plain_http,optional"`
 	// Names are the names at which clients reach the listener, for a certificate of the region's own authority.
 	Names []string `hcl:"tls_names,optional"`
-	// Serves is api (the KMS API, with IAM and STS), kmip, ops (health and metrics) or xks (served key stores). The default is ops for a listener
+	// Serves is api (the KMS API, with IAM and STS), kmip, ops (health and metrics), vault or xks (served key stores). The default is ops for a listener
 	// named ops, and api for others.
 	Serves string `hcl:"serves,optional"`
 	// Console serves the web console on the listener.
@@ -424,13 +424,13 @@ func (l *Listener) complete(base string) error {
 	if (l.CertFile == "") != (l.KeyFile == "") {
 		return errors.New("tls_cert_file and tls_key_file go together")
 	}
-	if l.Serves != ServesAPI && l.Serves != ServesOps && l.Serves != ServesXKS && l.Serves != ServesKMIP {
-		return fmt.Errorf("serves is %q; it is \"api\", \"kmip\", \"ops\" or \"xks\"", l.Serves)
+	if l.Serves != ServesAPI && l.Serves != ServesOps && l.Serves != ServesXKS && l.Serves != ServesKMIP && l.Serves != ServesVault {
+		return fmt.Errorf("serves is %q; it is \"api\", \"kmip\", \"ops\", \"vault\" or \"xks\"", l.Serves)
 	}
 	if err := l.completeClients(base); err != nil {
 		return err
 	}
-	l.Issued = l.CertFile == "" && !l.PlainHTTP && (l.Serves == ServesAPI || l.Serves == ServesKMIP || len(l.Names) > 0)
+	l.Issued = l.CertFile == "" && !l.PlainHTTP && (l.Serves == ServesAPI || l.Serves == ServesKMIP || l.Serves == ServesVault || len(l.Names) > 0)
 	if l.Serves == ServesXKS && l.CertFile == "" && !l.PlainHTTP && !l.Issued {
 		return errors.New("give tls_cert_file and tls_key_file, or tls_names, or set plain_http = true (only behind a proxy on this machine)")
 	}

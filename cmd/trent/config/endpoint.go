@@ -14,6 +14,8 @@ const (
 	ServesXKS = "xks" // served key stores, to the external key stores of others
 	// ServesKMIP is the secrets of keyrings, to clients with certificates.
 	ServesKMIP = "kmip"
+	// ServesVault is transit and KV of Vault's API.
+	ServesVault = "vault"
 )
 
 // Uses of the PROXY protocol.
@@ -49,6 +51,8 @@ func (l *Listener) completeEndpoint(base string) error {
 		return errors.New("KMIP needs TLS that ends at the node, which checks the client's certificate: leave plain_http out")
 	case (l.Serves == ServesXKS || l.Serves == ServesKMIP) && (l.EndpointID != "" || l.EndpointPolicyFile != "" || l.Console):
 		return errors.New("console, endpoint_id and endpoint_policy_file are for listeners of the API")
+	case l.Serves == ServesVault && l.Console:
+		return errors.New("console is for listeners of the API")
 	case l.Serves == ServesOps && (l.EndpointID != "" || l.EndpointPolicyFile != "" || l.ProxyProtocol != proxyOff || l.Console):
 		return errors.New("console, endpoint_id, endpoint_policy_file and proxy_protocol are for listeners of the API")
 	}

@@ -48,6 +48,7 @@ func Command() *cobra.Command {
 	f.StringVar(&o.AccessKey, "access-key", "", "access key id to use (random if not given)")
 	f.StringVar(&o.SecretKey, "secret-key", "", "secret access key to use (random if not given)")
 	f.StringVar(&o.Seed, "seed", "", "file with keys to make, with fixed ids and material; a seed file of local-kms works as it is")
+	f.BoolVar(&o.Vault, "vault", false, "serve Vault's API with the mounts transit and secret, on the address of the API; env.sh has a token")
 	f.StringVar(&o.HSM, "hsm", "embedded", "embedded, or the path of a PKCS#11 module")
 	f.StringVar(&o.HSMToken, "hsm-token", "", "label of the PKCS#11 token")
 	f.StringVar(&o.HSMPINFile, "hsm-pin-file", "", "file with the PKCS#11 PIN (else the environment variable "+dev.PINEnv+")")

@@ -1,0 +1,105 @@
+// Package vaultcmd has the commands of trent vault, which manage the clients of Vault's API.
+package vaultcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/clientenv"
+	"github.com/trentkms/trent/internal/iamclient"
+	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/vault/enrol"
+)
+
+// Command returns trent vault.
+func Command() *cobra.Command {
+	cmd := cli.Group("vault", "Manage the clients of Vault's API", enrolCommand(), tokensCommand(), revokeCommand(), copyCommand())
+	cmd.Long = cmd.Short + ". The commands read the environment of the AWS CLI:\n" +
+		"AWS_ENDPOINT_URL_IAM, AWS_REGION, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN and AWS_CA_BUNDLE."
+	return cmd
+}
+
+func command(use string, arguments int, short, example string, do func(context.Context, *iamclient.Client, []string, io.Writer) error) *cobra.Command {
+	return &cobra.Command{
+		Use: use, Short: short, Example: "  " + example, Args: cli.Arguments(cobra.ExactArgs(arguments)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := iamclient.FromEnvironment()
+			if err != nil {
+				return err
+			}
+			return do(cmd.Context(), c, args, cmd.OutOrStdout())
+		},
+	}
+}
+
+func enrolCommand() *cobra.Command {
+	var (
+		client  enrol.Client
+		address string
+	)
+	cmd := command("enrol USER", 1, "Make a client's user, policy, keyrings and token, and print its settings",
+		"trent vault enrol mariadb --kv db --address https://kms.example.internal:8200",
+		func(ctx context.Context, c *iamclient.Client, args []string, out io.Writer) error {
+			client.User = args[0]
+			token, err := client.Enrol(ctx, c)
+			if err != nil {
+				return err
+			}
+			text := "# The token is shown only now. To revoke it: trent vault revoke " + client.User + " " + token.ID + "\n"
+			for _, v := range [][2]string{{"VAULT_ADDR", address}, {"VAULT_CACERT", os.Getenv("AWS_CA_BUNDLE")}, {"VAULT_TOKEN", token.Secret}} {
+				if v[1] != "" {
+					text += fmt.Sprintf("export %s=%s\n", v[0], clientenv.ShellQuote(v[1]))
+				}
+			}
+			_, err = io.WriteString(out, text)
+			return err
+		})
+	cmd.Long = cmd.Short + ".\nWith --kv or --transit it replaces the user's inline policy \"" + enrol.PolicyName +
+		"\". Without them it only adds a token\nto a user who exists. Earlier tokens stay valid."
+	f := cmd.Flags()
+	f.StringArrayVar(&client.Mounts, "kv", nil, "a KV mount that the client may read, made if it is missing; can be repeated")
+	f.StringArrayVar(&client.Keys, "transit", nil, "a transit key that the client may use, with * for any text; can be repeated")
+	f.BoolVar(&client.Write, "write", false, "also allow storing and deleting secrets, and creating, rotating and deleting keys")
+	f.IntVar(&client.Days, "days", 0, "days until the token expires; 0 for never")
+	f.StringVar(&address, "address", "", "URL of the vault listener, to be printed with the token")
+	return cmd
+}
+
+func tokensCommand() *cobra.Command {
+	return command("tokens USER", 1, "List a user's tokens", "trent vault tokens mariadb",
+		func(ctx context.Context, c *iamclient.Client, args []string, out io.Writer) error {
+			var list struct {
+				Tokens []struct {
+					ID                         string `xml:"ServiceSpecificCredentialId"`
+					CreateDate, ExpirationDate string
+				} `xml:"ServiceSpecificCredentials>member"`
+			}
+			// One page holds more than a user can have.
+			if err := c.IAM(ctx, "ListServiceSpecificCredentials", url.Values{"UserName": {args[0]}}, &list); err != nil {
+				return err
+			}
+			t := cli.NewTable(out, "ID\tCREATED\tEXPIRES")
+			for _, token := range list.Tokens {
+				t.Row("%s\t%s\t%s", token.ID, token.CreateDate, cmp.Or(token.ExpirationDate, "never"))
+			}
+			return t.Flush()
+		})
+}
+
+func revokeCommand() *cobra.Command {
+	return command("revoke USER ID", 2, "Revoke a token on all nodes at once", "trent vault revoke mariadb ACCAN5XW6ZLYMFWXA3DF",
+		func(ctx context.Context, c *iamclient.Client, args []string, out io.Writer) error {
+			in := url.Values{"UserName": {args[0]}, "ServiceSpecificCredentialId": {args[1]}}
+			if err := c.IAM(ctx, "DeleteServiceSpecificCredential", in, nil); err != nil {
+				return err
+			}
+			return terminal.Say(out, "The token is revoked. Keys that the client has already fetched stay with it.\n")
+		})
+}

@@ -1,0 +1,143 @@
+package vault
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/trentkms/trent/region/envelope"
+	"github.com/trentkms/trent/region/fault"
+	"github.com/trentkms/trent/region/shape"
+)
+
+// The formats are published in docs/cryptography.md.
+
+// bodyMagic begins a ciphertext whose blob holds a data key. No blob of KMS begins like that.
+const bodyMagic = "TRV\x01"
+
+// ciphertext is a blob of KMS. If there is a body, the blob holds the key that encrypts it.
+type ciphertext struct{ blob, body []byte }
+
+// fitsKMS reports whether KMS encrypts a plaintext directly.
+func fitsKMS(plaintext []byte) bool {
+	return len(plaintext) > 0 && len(plaintext) <= envelope.MaxPlaintext
+}
+
+// binding is what a ciphertext opens only with.
+type binding struct{ context, associatedData []byte }
+
+// encryptionContext marks a blob that holds a data key, so that it cannot pass for one without a body.
+// Associated data is hashed, since it may be long and the audit log shows the context.
+func (b binding) encryptionContext(body bool) shape.EncryptionContext {
+	var pairs []shape.Pair
+	if len(b.associatedData) > 0 {
+		sum := sha256.Sum256(b.associatedData)
+		pairs = append(pairs, shape.Pair{Key: "vault:associated_data", Value: hex.EncodeToString(sum[:])})
+	}
+	if len(b.context) > 0 {
+		pairs = append(pairs, shape.Pair{Key: "vault:context", Value: base64.StdEncoding.EncodeToString(b.context)})
+	}
+	if body {
+		pairs = append(pairs, shape.Pair{Key: "vault:format", Value: "1"})
+	}
+	if pairs == nil {
+		return shape.EncryptionContext{}
+	}
+	ec, _ := shape.NewEncryptionContext(pairs) // the keys differ
+	return ec
+}
+
+// versioned is the form of ciphertexts, signatures and MACs.
+func versioned(version int64, b []byte) string {
+	return "vault:v" + strconv.FormatInt(version, 10) + ":" + base64.StdEncoding.EncodeToString(b)
+}
+
+// parseVersioned drops the version: a blob names its material itself, and other keys have only one.
+func parseVersioned(what, text string) ([]byte, error) {
+	if text == "" {
+		return nil, invalid("missing %s", what)
+	}
+	rest, ok := strings.CutPrefix(text, "vault:v")
+	if !ok {
+		return nil, invalid("invalid %s: no prefix", what)
+	}
+	version, rest, ok := strings.Cut(rest, ":")
+	if _, err := strconv.ParseUint(version, 10, 31); err != nil || !ok {
+		return nil, invalid("invalid %s: version number could not be decoded", what)
+	}
+	b, err := base64.StdEncoding.DecodeString(rest)
+	if err != nil || len(b) == 0 {
+		return nil, invalid("invalid %s: could not decode base64", what)
+	}
+	return b, nil
+}
+
+func (c ciphertext) text(version int64) string {
+	if c.body == nil {
+		return versioned(version, c.blob)
+	}
+	head := binary.BigEndian.AppendUint16([]byte(bodyMagic), uint16(len(c.blob))) //nolint:gosec // at most 6,144
+	return versioned(version, slices.Concat(head, c.blob, c.body))
+}
+
+func parseCiphertext(text string) (c ciphertext, err error) {
+	if c.blob, err = parseVersioned("ciphertext", text); err != nil {
+		return c, err
+	}
+	if rest, ok := bytes.CutPrefix(c.blob, []byte(bodyMagic)); ok && len(rest) > 2 {
+		if end := 2 + int(binary.BigEndian.Uint16(rest)); end < len(rest) {
+			c = ciphertext{rest[2:end], rest[end:]}
+		}
+	}
+	if _, err := envelope.Identify(c.blob); err != nil {
+		return c, fault.InvalidCiphertext()
+	}
+	return c, nil
+}
+
+const dataKeySize = 32
+
+func newDataKey() []byte {
+	key := make([]byte, dataKeySize)
+	_, _ = rand.Read(key) // never fails
+	return key
+}
+
+func bodyCipher(key []byte) (cipher.AEAD, error) {
+	if len(key) != dataKeySize {
+		return nil, fault.InvalidCiphertext()
+	}
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
+}
+
+func sealBody(key, plaintext []byte) ([]byte, error) {
+	aead, err := bodyCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	return aead.Seal(nil, nil, plaintext, []byte(bodyMagic)), nil //nolint:gosec // the cipher draws the nonce
+}
+
+func openBody(key, body []byte) ([]byte, error) {
+	aead, err := bodyCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	plaintext, err := aead.Open(nil, nil, body, []byte(bodyMagic))
+	if err != nil {
+		return nil, fault.InvalidCiphertext()
+	}
+	return plaintext, nil
+}

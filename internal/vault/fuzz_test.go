@@ -1,0 +1,42 @@
+package vault
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+)
+
+// FuzzRequest parses all that a client sends: path, parameters and ciphertext.
+func FuzzRequest(f *testing.F) {
+	f.Add("transit/datakey/plaintext/a.b", `{"bits":"256","context":"YQ==","versions":[1,"2"],"derived":"true"}`)
+	f.Add("secret/data/a/b", `{"ciphertext":"vault:v1:VFJWAQABYWI="}`)
+	f.Add("sys/mounts/a/tune", `[`)
+	f.Fuzz(func(t *testing.T, path, body string) {
+		r := routeOf(&http.Request{Method: http.MethodPut, URL: &url.URL{Path: Prefix + path}})
+		if r.prepare == nil || r.event == "" {
+			t.Errorf("the path %q has no route", path)
+		}
+		if alias := KeyAlias(r.name); alias != "" && strings.ReplaceAll(strings.TrimPrefix(alias, "alias/"), "/", ".") != r.name {
+			t.Errorf("the name %q has the alias %q, which stands for another", r.name, alias)
+		}
+		var copies [][]byte
+		p, err := parseParams([]byte(body), &copies)
+		if err != nil {
+			return
+		}
+		bits, _ := p.number("bits")
+		_ = p.numbers("versions")
+		if echo := appendJSON(nil, object{path: []any{p.text("ciphertext"), p.bytes("context"), p.flag("derived"), bits, p.err() == nil}}); !json.Valid(echo) {
+			t.Errorf("the answer %q is no JSON", echo)
+		}
+		if c, err := parseCiphertext(p.text("ciphertext")); err == nil {
+			again, err := parseCiphertext(c.text(1))
+			if err != nil || !bytes.Equal(again.blob, c.blob) || !bytes.Equal(again.body, c.body) {
+				t.Errorf("the ciphertext %q changes when it is written again: %v", p.text("ciphertext"), err)
+			}
+		}
+	})
+}

@@ -1,0 +1,199 @@
+package vault
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/region"
+)
+
+// object is a JSON object of an answer.
+type object = map[string]any
+
+// appendJSON appends a value. encoding/json would leave plaintexts in buffers that nobody wipes.
+func appendJSON(b []byte, value any) []byte {
+	switch v := value.(type) {
+	case nil:
+		return append(b, "null"...)
+	case bool:
+		return strconv.AppendBool(b, v)
+	case int:
+		return strconv.AppendInt(b, int64(v), 10)
+	case int64:
+		return strconv.AppendInt(b, v, 10)
+	case string:
+		return audit.AppendString(b, v)
+	case []byte:
+		return append(base64.StdEncoding.AppendEncode(append(b, '"'), v), '"')
+	case json.RawMessage:
+		return append(b, v...)
+	case []string:
+		return appendList(b, v)
+	case []any:
+		return appendList(b, v)
+	case object:
+		b = append(b, '{')
+		for i, name := range slices.Sorted(maps.Keys(v)) {
+			if i > 0 {
+				b = append(b, ',')
+			}
+			b = appendJSON(append(audit.AppendString(b, name), ':'), v[name])
+		}
+		return append(b, '}')
+	}
+	panic(fmt.Sprintf("vault: an answer has a value of the type %T", value))
+}
+
+func appendList[T any](b []byte, list []T) []byte {
+	b = append(b, '[')
+	for i, v := range list {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = appendJSON(b, v)
+	}
+	return append(b, ']')
+}
+
+// timeOf is a time of the state as Vault writes it, "" for none.
+func timeOf(millis int64) string {
+	if millis == 0 {
+		return ""
+	}
+	return region.Millis(millis).Format(time.RFC3339Nano)
+}
+
+// maxCommas bounds the values of a body, and with them the memory that parsing takes.
+const maxCommas = 1 << 16
+
+// params are the members of a JSON object. As in Vault, numbers and truth values may come as strings, which
+// is how its command sends them. The first mistake is kept for err.
+type params struct {
+	values map[string]json.RawMessage
+	read   []string
+	bad    error
+	wipe   *[][]byte // gets all copies of values
+}
+
+func parseParams(text []byte, wipe *[][]byte) (params, error) {
+	p := params{wipe: wipe}
+	if bytes.Count(text, []byte{','}) > maxCommas {
+		return p, invalid("the request has more than %d values", maxCommas)
+	}
+	var err error
+	if len(bytes.TrimSpace(text)) > 0 {
+		err = json.Unmarshal(text, &p.values)
+	}
+	for _, v := range p.values {
+		*wipe = append(*wipe, v)
+	}
+	if err != nil { // its text may quote a secret
+		return params{wipe: wipe}, invalid("failed to parse JSON input: a JSON object is expected")
+	}
+	return p, nil
+}
+
+// empty reports whether a value asks for nothing. Clients send many such.
+func empty(v json.RawMessage) bool {
+	switch string(v) {
+	case "", "null", "false", `"false"`, "0", `"0"`, `"0s"`, `""`, "{}", "[]":
+		return true
+	}
+	return false
+}
+
+func (p *params) fail(err error) { p.bad = cmp.Or(p.bad, err) }
+
+// err returns the first mistake, or refuses a parameter that nobody has read.
+func (p *params) err() error {
+	if p.bad != nil {
+		return p.bad
+	}
+	var unread []string
+	for name, v := range p.values {
+		if !slices.Contains(p.read, name) && !empty(v) {
+			unread = append(unread, name)
+		}
+	}
+	if len(unread) > 0 {
+		return invalid("the parameter %.64q is not supported here", slices.Min(unread))
+	}
+	return nil
+}
+
+// raw returns a value as it came, nil if it is absent or null.
+func (p *params) raw(name string) json.RawMessage {
+	p.read = append(p.read, name)
+	if v := p.values[name]; string(v) != "null" {
+		return v
+	}
+	return nil
+}
+
+// refuse gives the reason why a parameter must be empty.
+func (p *params) refuse(name, reason string) {
+	if !empty(p.raw(name)) {
+		p.fail(invalid("%s is not supported: %s", name, reason))
+	}
+}
+
+func (p *params) decode(name, kind string, to any) {
+	if v := p.raw(name); v != nil && json.Unmarshal(v, to) != nil {
+		p.fail(invalid("%s is not %s", name, kind))
+	}
+}
+
+func (p *params) text(name string) (s string) {
+	p.decode(name, "a string", &s)
+	return s
+}
+
+// bytes decodes base64. It returns nil only if the parameter is absent.
+func (p *params) bytes(name string) (b []byte) {
+	p.decode(name, "base64", &b)
+	*p.wipe = append(*p.wipe, b)
+	return b
+}
+
+func (p *params) flag(name string) bool {
+	v := p.raw(name)
+	yes, err := strconv.ParseBool(string(bytes.Trim(v, `"`)))
+	if err != nil && !empty(v) {
+		p.fail(invalid("%s is neither true nor false", name))
+	}
+	return yes
+}
+
+func (p *params) number(name string) (n int64, given bool) {
+	v := bytes.Trim(p.raw(name), `"`)
+	if len(v) == 0 {
+		return 0, false
+	}
+	return p.natural(name, string(v)), true
+}
+
+func (p *params) natural(name, text string) int64 {
+	n, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || n < 0 {
+		p.fail(invalid("%s is not a whole number from 0 on", name))
+	}
+	return n
+}
+
+// numbers takes a list of numbers or strings, or one string with commas. It returns each once, in order.
+func (p *params) numbers(name string) (all []int64) {
+	for text := range strings.FieldsFuncSeq(string(p.raw(name)), func(r rune) bool { return strings.ContainsRune("[], \t\r\n\"", r) }) {
+		all = append(all, p.natural(name, text))
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}

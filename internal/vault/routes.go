@@ -1,0 +1,83 @@
+package vault
+
+import (
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/trentkms/trent/region/fault"
+)
+
+const methodList = "LIST"
+
+// verbOf says what a request asks for, in the words of Vault's command.
+func verbOf(r *http.Request) string {
+	switch r.Method {
+	case http.MethodGet:
+		if list, _ := strconv.ParseBool(r.URL.Query().Get("list")); list {
+			return "list"
+		}
+		return "read"
+	case methodList:
+		return "list"
+	case http.MethodPost, http.MethodPut:
+		return "write"
+	case http.MethodDelete:
+		return "delete"
+	}
+	return "other"
+}
+
+// routeOf never fails: a client learns that a path is wrong only once its token is right.
+func routeOf(r *http.Request) route {
+	path, ok := strings.CutPrefix(r.URL.Path, Prefix)
+	mount, rest, _ := strings.Cut(path, "/")
+	var found route
+	switch verb := verbOf(r); {
+	case !ok:
+	case mount == "auth":
+		found = tokenRoutes[verb+" "+rest]
+	case mount == "sys":
+		found = mountRoute(verb, rest)
+	case mount == TransitMount:
+		found = transitRoute(verb, rest)
+	default:
+		kind, name, _ := strings.Cut(rest, "/")
+		found = kvRoutes[verb+" "+kind]
+		found.mount, found.name = mount, name
+	}
+	if found.prepare == nil {
+		return route{event: "Unsupported", prepare: unsupported}
+	}
+	return found
+}
+
+func unsupported(x *exchange) (plan, error) {
+	x.r.OmitRecord()
+	return plan{}, fault.Wrap(fault.UnsupportedOperationException, errUnsupported, // the path may hold a token
+		"unsupported operation: Trent serves transit, KV version 2 and the paths of one's own token, and has no logins")
+}
+
+// namePattern is Vault's for the names of keys. It has no slash, and aliases have no dot.
+var namePattern = regexp.MustCompile(`^\w([\w.-]{0,198}\w)?$`)
+
+// TransitMount is where transit is served. Every other mount is one of KV.
+const TransitMount = "transit"
+
+// KeyAlias returns the alias of a transit key, "" if no key can have the name. Keyrings are
+// no transit keys, so that a client of transit cannot make or delete one.
+func KeyAlias(name string) string {
+	if !namePattern.MatchString(name) || strings.HasPrefix(name, "aws.") || strings.HasPrefix(name, "kv.") {
+		return ""
+	}
+	return "alias/" + strings.ReplaceAll(name, ".", "/")
+}
+
+// KeyringAlias returns the alias of a KV mount's keyring, "" if no KV mount can have the name.
+func KeyringAlias(mount string) string {
+	if mount == TransitMount || mount == "sys" || mount == "auth" || !namePattern.MatchString(mount) {
+		return ""
+	}
+	return "alias/kv/" + strings.ReplaceAll(mount, ".", "/")
+}

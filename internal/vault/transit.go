@@ -1,0 +1,268 @@
+package vault
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"strings"
+
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/fault"
+	"github.com/trentkms/trent/region/shape"
+)
+
+// transitRoute reads a path below the transit mount: KIND/NAME/OPTION, with a few exceptions.
+func transitRoute(verb, path string) (found route) {
+	kind, rest, _ := strings.Cut(path, "/")
+	name, option, _ := strings.Cut(rest, "/")
+	switch key := verb + " " + kind; {
+	case key == "write random":
+		found, name, option = route{event: "GenerateRandom", prepare: random}, "", rest
+	case key == "write datakey" && (name == "plaintext" || name == "wrapped"):
+		found, name, option = route{event: "GenerateDataKey", prepare: dataKey}, option, name
+	case key == "list keys" && rest == "":
+		found = route{event: "ListAliases", prepare: listKeys}
+	case kind == "export", kind == "backup", kind == "byok-export":
+		found = route{event: "Unsupported", prepare: func(*exchange) (plan, error) { return plan{}, invalid(neverLeaves) }}
+	case kind == "keys":
+		found = keyRoutes[verb+" "+option]
+	case key == "write sign":
+		found = route{event: "Sign", prepare: batched(sign)}
+	case key == "write verify":
+		found = route{event: "Verify", prepare: batched(verify)}
+	case key == "write hmac":
+		found = route{event: "GenerateMac", prepare: batched(generateMAC)}
+	case option != "":
+	case key == "write encrypt":
+		found = route{event: "Encrypt", prepare: upsert}
+	case key == "write decrypt":
+		found = route{event: "Decrypt", prepare: batched(decrypt)}
+	case key == "write rewrap":
+		found = route{event: "ReEncrypt", prepare: batched(rewrap)}
+	}
+	found.name, found.option = name, option
+	return found
+}
+
+const neverLeaves = "a key never leaves the HSM"
+
+// batched lets an operation take batch_input.
+func batched(prepare func(*exchange) (plan, error)) func(*exchange) (plan, error) {
+	return func(x *exchange) (plan, error) {
+		if x.params.raw("batch_input") == nil {
+			return prepare(x)
+		}
+		item := x.route
+		item.prepare = prepare
+		return x.batch(item)
+	}
+}
+
+// find returns the alias of the path's key, and the key if there is one.
+func (x *exchange) find() (alias string, k *fsm.Key, err error) {
+	if alias = KeyAlias(x.route.name); alias == "" {
+		return "", nil, invalid("the name of a key has up to 200 letters, digits, underscores, and inner dots and dashes, " +
+			"and begins neither with aws. nor with kv.")
+	}
+	c := &x.r.Call
+	if a := c.State.Alias(c.Caller.Account, alias); a != nil {
+		k = c.State.Key(a.Account, a.KeyID)
+	}
+	return alias, k, nil
+}
+
+// key is find for a key that has to exist.
+func (x *exchange) key() (alias string, k *fsm.Key, err error) {
+	if alias, k, err = x.find(); err == nil && k == nil {
+		err = fault.New(fault.NotFoundException, "encryption key not found")
+	}
+	return alias, k, err
+}
+
+// latest is the version that encrypts. Versions number the materials of a key from 1.
+func latest(k *fsm.Key) int64 { return int64(max(k.Current, 0)) + 1 }
+
+// checkVersion refuses to use another version than the latest.
+func (x *exchange) checkVersion(k *fsm.Key) error {
+	if n, _ := x.params.number("key_version"); n != 0 && n != latest(k) {
+		return invalid("key_version is %d, but only the latest version, %d, can be chosen", n, latest(k))
+	}
+	return nil
+}
+
+// checkSealing refuses to make a ciphertext with an old version, or without the context of a derived key.
+func (x *exchange) checkSealing(k *fsm.Key, b binding) error {
+	err := x.checkVersion(k)
+	if len(b.context) == 0 && tagged(k, derivedTag) {
+		return invalid("missing 'context' for key derivation; the key was created as derived")
+	}
+	return err
+}
+
+func (x *exchange) binding() binding {
+	return binding{x.params.bytes("context"), x.params.bytes("associated_data")}
+}
+
+// upsert encrypts, and first makes the key if its name is free.
+func upsert(x *exchange) (plan, error) {
+	alias, k, err := x.find()
+	if err != nil {
+		return plan{}, err
+	}
+	if k != nil {
+		return batched(encrypt)(x)
+	}
+	if kind := keyTypes[x.params.text("type")]; kind.spec != shape.KeySpecSymmetricDefault {
+		return plan{}, invalid("encrypting creates only symmetric keys")
+	}
+	var p plan
+	if x.params.raw("batch_input") != nil {
+		p, err = batched(encrypt)(x)
+	} else {
+		item, values := x.route, x.params.values
+		item.prepare = encrypt
+		_, _ = x.params.bytes("plaintext"), x.binding() // no key is made for a request that is malformed
+		x.params.number("key_version")
+		p.do = func(ctx context.Context, _ any) (any, error) { return x.part(ctx, item, values) }
+	}
+	x.needAlias(alias)
+	return plan{parts: true, do: func(ctx context.Context, _ any) (any, error) {
+		if err := x.makeKey(ctx, alias, keyTypes[""], false); err != nil {
+			return nil, err
+		}
+		return p.do(ctx, nil)
+	}}, err
+}
+
+func encrypt(x *exchange) (plan, error) {
+	alias, k, err := x.key()
+	if err != nil {
+		return plan{}, err
+	}
+	x.params.raw("type") // only for a key that does not exist
+	plaintext, b := x.params.bytes("plaintext"), x.binding()
+	if plaintext == nil {
+		x.params.fail(invalid("missing plaintext to encrypt"))
+	}
+	direct := plaintext
+	if !fitsKMS(plaintext) {
+		direct = x.keep(newDataKey())
+	}
+	p := x.kms("Encrypt", &region.EncryptInput{
+		KeyID: alias, Plaintext: shape.NewSecret(direct), EncryptionContext: b.encryptionContext(!fitsKMS(plaintext)),
+		EncryptionAlgorithm: shape.EncryptionAlgorithmSymmetricDefault,
+	}, func(out any) (_ any, err error) {
+		c := ciphertext{blob: out.(*region.EncryptOutput).CiphertextBlob}
+		if !fitsKMS(plaintext) {
+			c.body, err = sealBody(direct, plaintext)
+		}
+		return object{"ciphertext": c.text(latest(k)), "key_version": latest(k)}, err
+	})
+	p.check = x.checkSealing(k, b)
+	return p, nil
+}
+
+func decrypt(x *exchange) (plan, error) {
+	alias, _, err := x.key()
+	if err != nil {
+		return plan{}, err
+	}
+	c, err := parseCiphertext(x.params.text("ciphertext"))
+	if err != nil {
+		return plan{}, err
+	}
+	return x.kms("Decrypt", &region.DecryptInput{
+		KeyID: shape.Some(alias), CiphertextBlob: c.blob, EncryptionContext: x.binding().encryptionContext(c.body != nil),
+		EncryptionAlgorithm: shape.EncryptionAlgorithmSymmetricDefault,
+	}, func(out any) (_ any, err error) {
+		plaintext := out.(*region.DecryptOutput).Plaintext.Bytes()
+		if c.body != nil {
+			plaintext, err = openBody(plaintext, c.body)
+		}
+		return object{"plaintext": x.keep(plaintext)}, err
+	}), nil
+}
+
+// rewrap moves only the blob to the latest version, so the node never has a long plaintext.
+func rewrap(x *exchange) (plan, error) {
+	alias, k, err := x.key()
+	if err != nil {
+		return plan{}, err
+	}
+	c, err := parseCiphertext(x.params.text("ciphertext"))
+	if err != nil {
+		return plan{}, err
+	}
+	ec := x.binding().encryptionContext(c.body != nil)
+	p := x.kms("ReEncrypt", &region.ReEncryptInput{
+		CiphertextBlob: c.blob, SourceKeyID: shape.Some(alias), DestinationKeyID: alias,
+		SourceEncryptionContext: ec, SourceEncryptionAlgorithm: shape.EncryptionAlgorithmSymmetricDefault,
+		DestinationEncryptionContext: ec, DestinationEncryptionAlgorithm: shape.EncryptionAlgorithmSymmetricDefault,
+	}, func(out any) (any, error) {
+		c.blob = out.(*region.ReEncryptOutput).CiphertextBlob
+		return object{"ciphertext": c.text(latest(k)), "key_version": latest(k)}, nil
+	})
+	p.check = x.checkVersion(k)
+	return p, nil
+}
+
+func dataKey(x *exchange) (p plan, err error) {
+	alias, k, err := x.key()
+	if err != nil {
+		return p, err
+	}
+	bits, _ := x.params.number("bits")
+	size, known := map[int64]int32{0: 32, 128: 16, 256: 32, 512: 64}[bits]
+	if !known {
+		return p, invalid("invalid bit length: it is 128, 256 or 512")
+	}
+	b := x.binding()
+	answer := func(blob []byte) object {
+		return object{"ciphertext": ciphertext{blob: blob}.text(latest(k)), "key_version": latest(k)}
+	}
+	if x.route.option == "wrapped" {
+		p = x.kms("GenerateDataKeyWithoutPlaintext", &region.GenerateDataKeyWithoutPlaintextInput{
+			KeyID: alias, NumberOfBytes: shape.Some(size), EncryptionContext: b.encryptionContext(false),
+		}, func(out any) (any, error) {
+			return answer(out.(*region.GenerateDataKeyWithoutPlaintextOutput).CiphertextBlob), nil
+		})
+	} else {
+		p = x.kms("GenerateDataKey", &region.GenerateDataKeyInput{
+			KeyID: alias, NumberOfBytes: shape.Some(size), EncryptionContext: b.encryptionContext(false),
+		}, func(out any) (any, error) {
+			made := out.(*region.GenerateDataKeyOutput)
+			data := answer(made.CiphertextBlob)
+			data["plaintext"] = made.Plaintext.Bytes()
+			return data, nil
+		})
+	}
+	p.check = x.checkSealing(k, b)
+	return p, nil
+}
+
+// random serves random, random/BYTES, random/SOURCE and random/SOURCE/BYTES. Every source is the HSM.
+func random(x *exchange) (plan, error) {
+	size, given := x.params.number("bytes")
+	if !given {
+		size = 32
+	}
+	x.params.raw("source")
+	for word := range strings.SplitSeq(x.route.option, "/") {
+		if word != "" && word != "platform" && word != "seal" && word != "all" {
+			size = x.params.natural("the number of bytes", word)
+		}
+	}
+	format := cmp.Or(x.params.text("format"), "base64")
+	if format != "base64" && format != "hex" {
+		return plan{}, invalid("format is base64 or hex")
+	}
+	in := &region.GenerateRandomInput{NumberOfBytes: shape.Some(int32(size))} //nolint:gosec // parsed as 32 bits
+	return x.kms("GenerateRandom", in, func(out any) (any, error) {
+		b := x.keep(out.(*region.GenerateRandomOutput).Plaintext.Bytes())
+		if format == "hex" {
+			return object{"random_bytes": hex.EncodeToString(b)}, nil
+		}
+		return object{"random_bytes": b}, nil
+	}), nil
+}
