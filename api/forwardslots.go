@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/trentkms/trent/internal/fair"
 	"github.com/trentkms/trent/region/fault"
 )
 
@@ -18,8 +19,6 @@ const (
 	// maxForwardedTo bounds those for one region. A connection between regions serves 64 requests at a
 	// time, and replication needs some of them.
 	maxForwardedTo = 48
-	// forwardShare is how many slots a sender may hold for each one that is free, as with local requests.
-	forwardShare = 4
 )
 
 var errForwardSlots = errors.New("too many requests wait for other regions")
@@ -88,5 +87,5 @@ func (s *forwardSlots) hasRoom(region string, free int, by sender) bool {
 			own++
 		}
 	}
-	return own < forwardShare*free && sameAccount < 2*forwardShare*free
+	return own < fair.Factor*free && sameAccount < 2*fair.Factor*free
 }

@@ -33,6 +33,7 @@ type limited struct {
 	http.Handler
 	limits  *pipeline.Limits
 	metrics *traces
+	paged   bool   // that service charges its answer first, as lists do
 	inside  func() // is called while that service performs a request
 }
 
@@ -46,7 +47,10 @@ func newLimited(t *testing.T, cfg api.Config, limits pipeline.LimitsConfig) *lim
 	t.Cleanup(l.limits.Flush)
 	cfg.Service, cfg.Audit, cfg.Limits = l.service, l.grantLab, l.limits
 	cfg.Services = []*jsonapi.API{{Target: "Fill_1.", Service: "fill", Rate: 1000, Operations: map[string]*jsonapi.Operation{
-		"Fill": jsonapi.Define(func(_ context.Context, _ *region.Call, in *sizeIn) (*lookOut, error) {
+		"Fill": jsonapi.Define(func(_ context.Context, c *region.Call, in *sizeIn) (*lookOut, error) {
+			if l.paged && !c.Work.Fits(int(in.Size)) {
+				return &lookOut{}, nil
+			}
 			l.inside()
 			return &lookOut{Found: strings.Repeat("x", int(in.Size))}, nil
 		}, "Size"),
@@ -150,6 +154,26 @@ func TestUnreadResponses(t *testing.T) {
 	l.metrics.hold(t, httptest.NewRecorder(), "refused_total "+owner+" responses 1", "unsent_bytes")
 	close(leave)
 	clients.Wait()
+	l.metrics.hold(t, httptest.NewRecorder(), "!unsent_bytes")
+}
+
+// Pages count while they are made, not only once they are encoded.
+func TestPagesShareMemory(t *testing.T) {
+	t.Parallel()
+	l := newLimited(t, api.Config{}, pipeline.LimitsConfig{Memory: 16 << 20}) // 1 MiB for responses
+	loud, quiet := l.root(owner), l.root(partner)
+	made, last, other := 0, 0, 0
+	l.paged, l.inside = true, func() {
+		if made++; made < 40 && last == 0 {
+			if status := l.fill(l, loud, 100<<10); last == 0 {
+				last = status
+				other = l.fill(l, quiet, 20<<10)
+			}
+		}
+	}
+	if l.fill(l, loud, 100<<10); made < 5 || made > 11 || last != http.StatusServiceUnavailable || other != http.StatusOK {
+		t.Errorf("%d pages of 100 KiB are made at a time, then one is %d and another account's %d, want about 9, 503 and 200", made, last, other)
+	}
 	l.metrics.hold(t, httptest.NewRecorder(), "!unsent_bytes")
 }
 

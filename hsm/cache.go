@@ -36,7 +36,8 @@ type CacheStats struct {
 //   - a Drop wins over a load in flight: what was loaded for a caller at a lower version is destroyed, not handed out;
 //   - a key is destroyed once it is out of the cache and its last user has released it, never earlier;
 //   - at most bound keys stay in the cache, but for the moment after a load; those used only once go first, those in use
-//     last, by second chance (an approximation of LRU).
+//     last, by second chance (an approximation of LRU);
+//   - a load evicts no key of an account that holds fewer, unless that account has been idle for a while.
 //
 // Versions come from one clock for the whole cache: the log index of the state that the caller decided on. Material is
 // immutable under its id, so a hit compares versions only for a caller who is behind the one that the key was loaded for.
@@ -68,6 +69,7 @@ type Ref struct {
 	cache   *Cache
 	id      CacheID
 	version uint64 // of the caller that loaded it
+	account string
 	key     Key
 	users   atomic.Int64 // references: one of the cache while it is in a shard, one of each user
 	recent  atomic.Bool  // used again since it was loaded or the clock hand passed
@@ -146,6 +148,11 @@ func (s *cacheShard) useLocked(id CacheID) *Ref {
 // The errors are those of load; ErrDropped if the key was dropped at a version above version; ErrUnavailable, wrapping
 // the context's error, if ctx ended first.
 func (c *Cache) Acquire(ctx context.Context, id CacheID, version uint64, load func(ctx context.Context) (Key, error)) (*Ref, error) {
+	return c.AcquireFor(ctx, "", id, version, load)
+}
+
+// AcquireFor is Acquire for a key that counts for an account's share of the cache.
+func (c *Cache) AcquireFor(ctx context.Context, account string, id CacheID, version uint64, load func(ctx context.Context) (Key, error)) (*Ref, error) {
 	s := c.shard(id)
 	for {
 		s.mu.Lock()
@@ -157,7 +164,7 @@ func (c *Cache) Acquire(ctx context.Context, id CacheID, version uint64, load fu
 			}
 			return r, nil
 		}
-		f, err := c.joinLocked(ctx, s, id, version, load)
+		f, err := c.joinLocked(ctx, s, account, id, version, load)
 		s.mu.Unlock()
 		if err != nil {
 			return nil, err

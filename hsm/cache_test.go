@@ -460,3 +460,35 @@ func BenchmarkCacheHit(b *testing.B) {
 		}
 	})
 }
+
+func TestCacheIsShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := hsm.NewCache(20)
+		// use uses the first n keys of an account, and returns how many it had to load.
+		use := func(account string, n int) uint64 {
+			before := c.Stats().Loads
+			for i := range n {
+				r, err := c.AcquireFor(t.Context(), account, hsm.CacheID{Key: fmt.Sprint(account, i)}, 1, loadOf(new(fakeKey)))
+				if err != nil {
+					t.Fatal(err)
+				}
+				r.Release()
+				synctest.Wait()
+			}
+			return c.Stats().Loads - before
+		}
+		use("quiet", 8)
+		use("loud", 200)
+		if got := use("quiet", 8); got != 0 || c.Stats().Entries != 20 {
+			t.Errorf("after a flood an account loads %d of its 8 keys again and the cache has %d, want 0 and 20", got, c.Stats().Entries)
+		}
+		use("loud", 200)
+		time.Sleep(time.Hour)
+		for range 5 {
+			use("loud", 18)
+		}
+		if got := use("loud", 18); got != 0 {
+			t.Errorf("an account that is alone loads %d of its 18 keys again, want 0", got)
+		}
+	})
+}

@@ -1,6 +1,9 @@
 package hsm
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // cacheClock is the ring over which the second-chance algorithm turns. Lock order: a shard's mu is never held while mu
 // is taken, nor the reverse.
@@ -11,7 +14,18 @@ type cacheClock struct {
 	ring []*Ref       // guarded by mu
 	at   map[*Ref]int // place in ring; guarded by mu
 	hand int          // guarded by mu
+
+	shares map[string]*cacheShare // by account; guarded by mu
 }
+
+// cacheShare is what an account has in the ring.
+type cacheShare struct {
+	keys int
+	used time.Time // when it last loaded a key, or the hand found one that it had used
+}
+
+// idleAfter is when an account loses its share, so that one that is alone can have all.
+const idleAfter = 10 * time.Minute
 
 // insert adds r, unless it left its shard before it came here.
 func (k *cacheClock) insert(r *Ref) {
@@ -21,8 +35,13 @@ func (k *cacheClock) insert(r *Ref) {
 		return
 	}
 	if k.at == nil {
-		k.at = make(map[*Ref]int)
+		k.at, k.shares = make(map[*Ref]int), make(map[string]*cacheShare)
 	}
+	if k.shares[r.account] == nil {
+		k.shares[r.account] = new(cacheShare)
+	}
+	k.shares[r.account].keys++
+	k.shares[r.account].used = time.Now()
 	k.at[r] = len(k.ring)
 	k.ring = append(k.ring, r)
 }
@@ -45,15 +64,23 @@ func (k *cacheClock) removeLocked(r *Ref) {
 	k.ring[last] = nil
 	k.ring = k.ring[:last]
 	delete(k.at, r)
+	if k.shares[r.account].keys--; k.shares[r.account].keys == 0 {
+		delete(k.shares, r.account)
+	}
 }
 
 // victim removes one key from a ring that is over its bound and returns it, or nil if the ring is not. The hand makes up to three rounds:
-// it spares keys used since the last round, then keys in use, and then takes any key.
-func (k *cacheClock) victim() *Ref {
+// it spares keys used since the last round, then keys in use, and then takes any key. In all rounds it spares the busy
+// accounts that hold fewer keys than the one for which it makes room.
+func (k *cacheClock) victim(account string) *Ref {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(k.ring) <= k.bound {
 		return nil
+	}
+	now, held := time.Now(), 0
+	if own := k.shares[account]; own != nil {
+		held = own.keys
 	}
 	for pass, seen := 0, 0; ; seen++ {
 		if seen == len(k.ring) {
@@ -65,17 +92,23 @@ func (k *cacheClock) victim() *Ref {
 		r := k.ring[k.hand]
 		recent := r.recent.Swap(false)
 		idle := r.users.Load() <= 1
-		if pass >= 2 || idle && (!recent || pass == 1) {
+		share := k.shares[r.account]
+		if recent {
+			share.used = now
+		}
+		modest := share.keys < held && now.Sub(share.used) < idleAfter
+		if !modest && (pass >= 2 || idle && (!recent || pass == 1)) {
 			k.removeLocked(r)
+			k.hand++ // past the newest key, which has taken the place: or each load would evict the one before
 			return r
 		}
 		k.hand++
 	}
 }
 
-// evict brings the cache back to its bound.
-func (c *Cache) evict() {
-	for r := c.clock.victim(); r != nil; r = c.clock.victim() {
+// evict brings the cache back to its bound after a load for an account.
+func (c *Cache) evict(account string) {
+	for r := c.clock.victim(account); r != nil; r = c.clock.victim(account) {
 		s := c.shard(r.id)
 		s.mu.Lock()
 		present := s.entries[r.id] == r

@@ -9,6 +9,7 @@ import (
 // flight is one load and its waiters.
 type flight struct {
 	id      CacheID
+	account string
 	version uint64        // of the caller that started it
 	cancel  func()        // ends the load's context
 	done    chan struct{} // closed when ref or err is set
@@ -20,7 +21,7 @@ type flight struct {
 }
 
 // joinLocked returns the load in flight for id, or starts one. The shard is locked.
-func (c *Cache) joinLocked(ctx context.Context, s *cacheShard, id CacheID, version uint64, load func(context.Context) (Key, error)) (*flight, error) {
+func (c *Cache) joinLocked(ctx context.Context, s *cacheShard, account string, id CacheID, version uint64, load func(context.Context) (Key, error)) (*flight, error) {
 	if c.tombs.forbids(id, version) {
 		return nil, ErrDropped
 	}
@@ -33,7 +34,7 @@ func (c *Cache) joinLocked(ctx context.Context, s *cacheShard, id CacheID, versi
 		return f, nil
 	}
 	loadCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	f := &flight{id: id, version: version, cancel: cancel, done: make(chan struct{}), waiters: 1}
+	f := &flight{id: id, account: account, version: version, cancel: cancel, done: make(chan struct{}), waiters: 1}
 	s.flights[id] = f
 	c.loads.Add(1)
 	go func() {
@@ -68,7 +69,7 @@ func (c *Cache) land(s *cacheShard, f *flight, key Key, err error) {
 	keep := err == nil && !f.dead && f.waiters > 0
 	if keep {
 		c.live.Add(1)
-		f.ref = &Ref{cache: c, id: f.id, version: f.version, key: key}
+		f.ref = &Ref{cache: c, id: f.id, account: f.account, version: f.version, key: key}
 		f.ref.users.Store(int64(f.waiters) + 1)
 		s.entries[f.id] = f.ref
 	} else if f.err = err; f.dead {
@@ -82,7 +83,7 @@ func (c *Cache) land(s *cacheShard, f *flight, key Key, err error) {
 		key.Destroy()
 	} else {
 		c.clock.insert(f.ref)
-		c.evict()
+		c.evict(f.account)
 	}
 }
 

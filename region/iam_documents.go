@@ -33,6 +33,9 @@ func (s *Service) CheckKeyPolicy(c *Call, k *fsm.Key, bypass bool) error {
 	if quota := c.State.Quotas().PolicyBytes; len(k.Policy) > quota {
 		return fault.PolicyTooLarge(quota)
 	}
+	if err := c.Work.Prepare(policy.StoredCost(k.Policy)); err != nil {
+		return err
+	}
 	doc, err := policy.Parse(k.Policy, policy.KeyPolicy)
 	if err == nil {
 		k.PolicyPrincipals, err = s.Bindings(c.State, doc)
@@ -45,8 +48,8 @@ func (s *Service) CheckKeyPolicy(c *Call, k *fsm.Key, bypass bool) error {
 
 // keyPolicyFault turns the refusal of a document into the error of KMS.
 func keyPolicyFault(err error) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, fault.ServiceUnavailable) || errors.Is(err, fault.DependencyTimeoutException) {
+		return err
 	}
 	refused, _ := errors.AsType[policy.Refusal](err)
 	switch e := refused.(type) {

@@ -65,7 +65,7 @@ func (s *Service) withKey(ctx context.Context, st *fsm.State, k *fsm.Key, m *fsm
 	ref := s.keys.Held(id) // a hit needs no closure
 	if ref == nil {
 		var err error
-		ref, err = s.keys.Acquire(ctx, id, st.Index(), func(ctx context.Context) (hsm.Key, error) { return s.LoadMaterial(ctx, st, k, m) })
+		ref, err = s.keys.AcquireFor(ctx, k.Account, id, st.Index(), func(ctx context.Context) (hsm.Key, error) { return s.LoadMaterial(ctx, st, k, m) })
 		if err != nil {
 			return hsmFault(err)
 		}

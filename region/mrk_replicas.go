@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/fair"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/link"
@@ -130,7 +131,17 @@ type Verdict struct {
 	Record []byte `json:"record,omitempty"`
 }
 
-// ask puts a question. The errors are for the client.
+// maxQuestions bounds the questions under way to one region. A connection between regions serves 64
+// requests at a time, of which forwarded ones can take 48, and replication needs some.
+const maxQuestions = 12
+
+// questions are those for one region.
+type questions struct {
+	fair.Line
+	places chan struct{}
+}
+
+// ask puts a question when it is the account's turn. The errors are for the client.
 func (s *Service) ask(ctx context.Context, region string, q *Question) (*Verdict, error) {
 	if s.others == nil {
 		return nil, unreachable(region, errors.New("the node is not part of a federation"))
@@ -139,6 +150,12 @@ func (s *Service) ask(ctx context.Context, region string, q *Question) (*Verdict
 	if err != nil {
 		return nil, fault.Internal(err)
 	}
+	known, _ := s.asking.LoadOrStore(region, &questions{fair.NewLine(), make(chan struct{}, maxQuestions)})
+	line := known.(*questions)
+	if err := line.Take(ctx, q.Account, line.places); err != nil {
+		return nil, unreachable(region, err)
+	}
+	defer func() { <-line.places }()
 	b, err = s.others.Ask(ctx, region, b)
 	if err != nil {
 		return nil, unreachable(region, err)

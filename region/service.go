@@ -14,6 +14,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/fair"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/attest"
 	"github.com/trentkms/trent/region/fault"
@@ -79,6 +80,8 @@ type Service struct {
 	late    *lateDomains              // cfg.HSM
 	names   arn.Scope
 	keys    *hsm.Cache
+	changes *fair.Log
+	asking  sync.Map // region -> *questions
 	// others is the connection with other regions, nil if there is none.
 	others      OtherRegions
 	replicaWait time.Duration    // replicaTimeout; less where a test replicates to a stopped region
@@ -119,6 +122,7 @@ func New(cfg Config) *Service {
 		keys:  hsm.NewCache(cfg.CachedKeys),
 		log:   cfg.Logger,
 
+		changes:       fair.NewLog(),
 		replicaWait:   replicaTimeout,
 		storesChanged: notify.NewSignal(),
 
@@ -188,6 +192,9 @@ func (s *Service) Forget(ev fsm.Event) {
 // CachedKeys is the number of keys that are loaded in the HSM.
 func (s *Service) CachedKeys() int { return s.keys.Stats().Entries }
 
+// WaitingChanges is about how many changes wait for their account's turn at the log.
+func (s *Service) WaitingChanges() int { return s.changes.Waiting() }
+
 // Close drops all keys from the HSM. The cluster and the module are their owner's to close.
 func (s *Service) Close() {
 	s.keys.Purge()
@@ -221,10 +228,18 @@ func (s *Service) Propose(ctx context.Context, c *Call, body fsm.Body, out any) 
 	if len(gate.Keys) == 0 && c.Targets[0].Account != "" {
 		gate.Keys = []string{c.Targets[0].ARN}
 	}
-	res, err := s.cfg.Cluster.ProposeOn(ctx, gate, fsm.Command{
+	cmd := fsm.Command{
 		ID: c.CommandID, Attempt: c.Attempt, Signature: c.Signature,
 		Time: c.Millis(), Reads: c.reads(), Body: body, Audit: c.Edge.Record(c, out),
-	})
+	}
+	if len(c.Gate.Keys) == 0 { // whoever holds a key must not wait behind those who wait for it
+		entry, _ := fsm.Encode(cmd) // ProposeOn reports the error
+		if err := s.changes.Enter(ctx, c.Caller.Account, len(entry)); err != nil {
+			return fsm.Result{}, fault.Unavailable(fmt.Errorf("waiting for a turn at the log: %w", err))
+		}
+		defer s.changes.Leave()
+	}
+	res, err := s.cfg.Cluster.ProposeOn(ctx, gate, cmd)
 	if err != nil {
 		// The outcome is unknown, so the edge writes no record: apply writes one if the change takes effect.
 		c.proposed = errors.Is(err, cluster.ErrUnknown)

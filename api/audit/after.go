@@ -51,7 +51,7 @@ func (t *tail) rest() (more bool, err error) {
 	if err != nil || name == "" {
 		return false, err
 	}
-	f, err := openToSearch(t.ctx, t.dir, name)
+	f, err := openToSearch(t.ctx, "", t.dir, name)
 	if err != nil {
 		return false, err
 	}

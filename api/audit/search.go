@@ -114,7 +114,7 @@ func (s *searcher) segment(slot slot, end int64) (bool, error) {
 			return s.spent(Position{slot.number, 0}), nil
 		}
 	}
-	f, err := openToSearch(s.ctx, s.dir, name)
+	f, err := openToSearch(s.ctx, s.f.AccountID, s.dir, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil // archived meanwhile
 	}

@@ -204,6 +204,8 @@ func (l *Log) compress(name string, pause func() error) error {
 	packed := name + packedSuffix
 	if l.cfg.Zstd {
 		packed = name + zstdSuffix
+		frameSlots <- struct{}{} // searches end by themselves
+		defer func() { <-frameSlots }()
 	}
 	if err := l.fs.remove(packed + tmpSuffix); err != nil {
 		return err

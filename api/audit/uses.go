@@ -144,7 +144,7 @@ func (s *searcher) uses(slot slot) ([]Use, error) {
 			return list, nil
 		}
 	}
-	f, err := openToSearch(s.ctx, s.dir, slot.segment())
+	f, err := openToSearch(s.ctx, s.f.AccountID, s.dir, slot.segment())
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,8 @@ import (
 	"weak"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/trentkms/trent/internal/fair"
 )
 
 // zstdSuffix is what a segment that is compressed with Zstandard has after its name. Such a file is in the
@@ -161,20 +163,19 @@ func decodeFrame(raw []byte, size int64) *frame {
 	return f
 }
 
-// frameSlots bounds the frames that searches hold in memory, however many there are.
-var frameSlots = make(chan struct{}, 2)
+// frameSlots bounds the frames that searches and compression hold in memory, however many there are.
+// Accounts take turns in frameLine.
+var frameSlots, frameLine = make(chan struct{}, 2), fair.NewLine()
 
 // openToSearch is openSegment for readers that callers can start at will, and that end by themselves.
-func openToSearch(ctx context.Context, dir, name string) (*segmentFile, error) {
+func openToSearch(ctx context.Context, account, dir, name string) (*segmentFile, error) {
 	f, err := openSegment(dir, name)
 	if err != nil || !f.isZstd() {
 		return f, err
 	}
-	select {
-	case frameSlots <- struct{}{}:
-	case <-ctx.Done():
+	if err := frameLine.Take(ctx, account, frameSlots); err != nil {
 		_ = f.Close()
-		return nil, ctx.Err()
+		return nil, err
 	}
 	closeFile := f.close
 	f.close = func() error {

@@ -12,6 +12,10 @@ import (
 // cacheShards divides the cache, so that an insert copies and locks a small part of it.
 const cacheShards = 16
 
+// maxCachedScope makes the bound on entries one on bytes. A key is derived before its signature is
+// verified, so anybody who knows an access key id may have chosen the scope.
+const maxCachedScope = 256
+
 // KeyCache keeps derived signing keys, which are good for a day each. V identifies the version of the secret's row, such as the
 // immutable row's pointer or its modify index: an entry is served only to a caller that holds the very version it was
 // derived from. The caller reads the row in its own view first; a deleted one leads nowhere near the cache, and a changed one
@@ -116,7 +120,7 @@ func (sh *cacheShard[V]) begin(w wanted[V]) (d *derivation, first bool) {
 func (sh *cacheShard[V]) end(w wanted[V], d *derivation, limit int) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if d.err == nil {
+	if s := w.scope; d.err == nil && len(s.AccessKeyID)+len(s.Region)+len(s.Service) <= maxCachedScope {
 		sh.put(w.scope, cacheEntry[V]{w.version, d.key}, limit)
 	}
 	delete(sh.under, w)

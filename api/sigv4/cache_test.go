@@ -168,3 +168,11 @@ func TestSigningKeyIsNotShown(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestCacheKeepsNoLongScope(t *testing.T) {
+	c, scope := sigv4.NewKeyCache[int](16), sigv4.Scope{AccessKeyID: "AKID", Date: "20260101", Region: "us-east-1", Service: string(make([]byte, 60<<10))}
+	key, err := c.Get(scope, 1, func() ([]byte, error) { return make([]byte, 40), nil })
+	if key == nil || err != nil || c.Len() != 0 {
+		t.Errorf("Get of a scope of 60 KiB = %v and keeps %d entries, want a key and none", err, c.Len())
+	}
+}

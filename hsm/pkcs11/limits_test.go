@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/fair"
 )
 
 // blocker makes C_Sign hang until it is opened.
@@ -177,6 +178,37 @@ func TestBusyPool(t *testing.T) {
 	b.open()
 	if err := <-done; err != nil {
 		t.Error(err)
+	}
+}
+
+// TestSessionsAreShared: a tenant's call does not wait behind all calls of another.
+func TestSessionsAreShared(t *testing.T) {
+	r := newRig(t)
+	cfg := r.newToken()
+	cfg.PoolSize, cfg.CallTimeout = 1, time.Hour
+	m := r.open(cfg)
+	k := newKey(t, m, hsm.Symmetric, hsm.UseDerive)
+	b := newBlocker(r)
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer b.open()
+	for range 30 {
+		calls.Go(func() { _ = k.DeriveKey(fair.WithTenant(t.Context(), "loud"), nil, new([32]byte)) })
+	}
+	<-b.entered
+	eventually(t, "the flood waits", func() bool { return m.line.Waiting() == 28 })
+	done := make(chan error, 1)
+	go func() { done <- m.Random(fair.WithTenant(t.Context(), "quiet"), make([]byte, 1)) }()
+	eventually(t, "the other tenant waits", func() bool { return m.line.Waiting() == 29 })
+	b.free <- struct{}{} // the call in the session
+	b.free <- struct{}{} // the head of the line
+	select {
+	case err := <-done:
+		if err != nil {
+			t.Errorf("Random beside a flood = %v, want success", err)
+		}
+	case <-time.After(30 * time.Second):
+		t.Error("Random still waits after two calls of a flood, want it to be the third")
 	}
 }
 

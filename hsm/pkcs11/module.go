@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/fair"
 )
 
 // Module is an open token.
@@ -29,6 +30,7 @@ type Module struct {
 	conn   atomic.Pointer[conn] // nil while the token is away
 	closed atomic.Bool
 	places chan struct{} // holds an element for each call in progress
+	line   fair.Line     // of those who wait for a place
 	stuck  atomic.Int64  // calls that are over their limit and still in the library
 
 	tokenMu sync.Mutex // held while domain keys and transport pairs are made or destroyed
@@ -42,7 +44,7 @@ func (l *Library) openModule(cfg Config) (*Module, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Module{cfg: cfg, lib: l, ck: l.ck, log: cfg.Logger, places: make(chan struct{}, cfg.PoolSize)}
+	m := &Module{cfg: cfg, lib: l, ck: l.ck, log: cfg.Logger, places: make(chan struct{}, cfg.PoolSize), line: fair.NewLine()}
 	ctx, cancel := context.WithTimeout(context.Background(), cfg.OpenTimeout)
 	defer cancel()
 	if err := m.register(ctx); err != nil {

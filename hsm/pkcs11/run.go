@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/fair"
 )
 
-// admit waits for a place in the pool.
+// admit waits for a place in the pool. Tenants take turns.
 func (m *Module) admit(ctx context.Context) error {
 	if m.closed.Load() {
 		return hsm.ErrClosed
@@ -17,12 +18,10 @@ func (m *Module) admit(ctx context.Context) error {
 	if n := m.stuck.Load(); n >= int64(m.cfg.MaxStuck) {
 		return unavailable(fmt.Errorf("%d calls hang in the library of the %s; restart the node if that lasts", n, m.cfg.tokenName()))
 	}
-	select {
-	case m.places <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return unavailable(fmt.Errorf("all %d sessions are busy: %w", m.cfg.PoolSize, ctx.Err()))
+	if err := m.line.Take(ctx, fair.TenantOf(ctx), m.places); err != nil {
+		return unavailable(fmt.Errorf("all %d sessions are busy: %w", m.cfg.PoolSize, err))
 	}
+	return nil
 }
 
 // dismiss gives up a place in the pool.

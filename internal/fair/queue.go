@@ -1,4 +1,4 @@
-// Package fair shares a node's processors, buffers and audit log among tenants.
+// Package fair shares a node's processors, buffers, sessions and logs among tenants.
 //
 // It guarantees for each that a tenant who is alone can use nearly all of it, and that one who takes
 // too much is the one who waits or is refused.

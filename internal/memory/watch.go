@@ -61,14 +61,16 @@ func (w *Watch) run(ctx context.Context, inUse func() int64, collect func()) {
 	}
 }
 
-// inUse is the memory that no collection would free.
-func inUse() (bytes int64) {
+// inUse is the memory that no collection would free, or all memory if the collector cannot keep the limit.
+func inUse() int64 {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/memory/classes/metadata/other:bytes"},
+		{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}, {Name: "/gc/gomemlimit:bytes"},
 	}
 	metrics.Read(samples)
-	for _, s := range samples {
-		bytes += int64(s.Value.Uint64()) //nolint:gosec // no process has 2^63 bytes
+	at := func(i int) int64 { return int64(samples[i].Value.Uint64()) } //nolint:gosec // no process has 2^63 bytes
+	if all := at(3) - at(4); all > at(5) {
+		return all
 	}
-	return bytes
+	return at(0) + at(1) + at(2)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -18,6 +19,8 @@ import (
 const (
 	// connectionMemory is the memory that a node wants for each connection of a listener, in bytes.
 	connectionMemory = 192 << 10
+	// defaultSessions is pkcs11.DefaultPoolSize, which a build without cgo lacks.
+	defaultSessions = 16
 	// maxCacheMemory bounds the caches of a node with much memory: they keep ended sessions until they are full.
 	maxCacheMemory = 1 << 30
 	// lowAuditSpace is the free space below which the audit log's volume is shared out, and minAuditSpace
@@ -34,7 +37,11 @@ type limits struct {
 
 func newLimits(cfg *config.File, r prometheus.Registerer) *limits {
 	l := &limits{memory: memory.Process(), audit: fair.NewAudit(cfg.Audit.Window)}
-	l.Limits = pipeline.NewLimits(pipeline.LimitsConfig{Memory: l.memory.Limit, MemoryShort: l.memory.Short, Audit: l.audit})
+	shared := pipeline.LimitsConfig{Memory: l.memory.Limit, MemoryShort: l.memory.Short, Audit: l.audit}
+	if cfg.HSM.Kind == "pkcs11" {
+		shared.Sessions = cmp.Or(cfg.HSM.Sessions, defaultSessions)
+	}
+	l.Limits = pipeline.NewLimits(shared)
 	l.Register(r)
 	r.MustRegister(l)
 	return l

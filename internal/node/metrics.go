@@ -56,6 +56,7 @@ func registerNodeMetrics(n *Node) {
 	gauge("trent_audit_free_bytes", "Free space on the audit log's volume.", func() float64 { return float64(n.audit.Status().Free) })
 	gauge("trent_audit_red", "1 if the audit log refuses records or is about to.", func() float64 { return bit(n.audit.Status().Level == audit.Red) })
 	gauge("trent_hsm_cached_keys", "Keys loaded in the HSM.", func() float64 { return float64(n.service.CachedKeys()) })
+	gauge("trent_changes_waiting", "Changes that wait for their account's turn at the Raft log.", func() float64 { return float64(n.service.WaitingChanges()) })
 	gauge("trent_pending_confirmations", "Requests that wait for a second operator, of at most 32.", func() float64 { return float64(n.service.CountWaitingActs()) })
 	if n.cfg.Backup != nil {
 		gauge("trent_snapshot_last_success_timestamp_seconds", "When the last good snapshot that this node saved by itself, and that its command took, was taken, in seconds since 1970; 0 if there is none.",

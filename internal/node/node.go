@@ -198,7 +198,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	n.service = region.New(region.Config{
 		Attestation:    attestation,
 		ExternalStores: stores, Clusters: Clusters(cfg, log),
-		Partition: cfg.Partition, Region: cfg.Region, Cluster: n.cluster, HSM: n.module, Logger: log,
+		Partition: cfg.Partition, Region: cfg.Region, Cluster: n.cluster, HSM: n.module, CachedKeys: cfg.HSM.LoadedKeys, Logger: log,
 		BuiltIn: api.BuiltInPolicies(cfg.Partition), MaxIdentityStaleness: maxStaleness, CustomTags: cfg.Dev,
 		Record:         func(ev region.InternalEvent) []byte { return api.InternalRecord(cfg.Region, ev) },
 		RecordOperator: func(ev region.OperatorEvent) []byte { return api.OperatorRecord(cfg.Region, ev) },

@@ -4,6 +4,7 @@ import (
 	"io"
 	"sync"
 
+	"github.com/trentkms/trent/internal/fair"
 	"github.com/trentkms/trent/region/fault"
 )
 
@@ -96,4 +97,40 @@ func (r *Request) dropBody() {
 		bodyBuffers.wipe(r.buf)
 	}
 	r.buf, r.Body, r.reserved = nil, nil, 0
+}
+
+// reservation is the memory that a request holds for its response.
+type reservation struct {
+	of      *fair.Bytes
+	tenant  string
+	bytes   int
+	refused bool
+}
+
+// Reserve implements work.Memory. A page takes memory from its first item on, long before it is encoded.
+func (r *turns) Reserve(size int) bool {
+	return size <= largeResponse || (*Request)(r).reserve(size)
+}
+
+// reserve reports whether the response may have size bytes.
+func (r *Request) reserve(size int) bool {
+	own, l := &r.response, r.p.limits
+	if own.of == nil {
+		if own.of, own.tenant = l.responses, r.Tenant; r.Call.Caller == nil {
+			own.of, own.tenant = l.anonymous, r.Client.network()
+		}
+	}
+	if size > own.bytes && !own.refused {
+		if own.refused = !l.take(own.of, own.tenant, size-own.bytes); !own.refused {
+			own.bytes = size
+		}
+	}
+	return !own.refused
+}
+
+func (r *Request) unreserve() {
+	if own := &r.response; own.bytes > 0 {
+		own.of.Return(own.tenant, int64(own.bytes))
+	}
+	r.response = reservation{}
 }

@@ -2,12 +2,15 @@ package pipeline
 
 import (
 	"bytes"
+	"errors"
 
 	"github.com/trentkms/trent/api/facts"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/policy"
 	"github.com/trentkms/trent/region/shape"
+	"github.com/trentkms/trent/region/work"
 )
 
 // edge is what the operations of package region see of their request.
@@ -32,7 +35,11 @@ func (e *edge) CheckLockout(c *region.Call, key *fsm.Key, doc *policy.Policy) er
 	if err != nil {
 		return err
 	}
-	return policy.CheckLockout(req, facts.Bind(doc, key.PolicyPrincipals))
+	err = policy.CheckLockout(req, facts.Bind(doc, key.PolicyPrincipals))
+	if ended := e.work.Err(); ended != nil && !errors.Is(ended, work.ErrSpent) {
+		return fault.From(ended) // nothing was decided
+	}
+	return err
 }
 
 // Suits implements region.Edge.

@@ -20,6 +20,8 @@ import (
 type Limits struct {
 	memoryShort func() bool
 	queue       *fair.Queue
+	pace        *fair.Pace
+	sessions    bool // the HSM has some to share
 	audit       *fair.Audit
 	counts      refusalCounts
 	// Bodies are shared by the client's network, since they are read before the caller is known. So are
@@ -31,6 +33,7 @@ type Limits struct {
 
 	refused *prometheus.CounterVec
 	worked  *prometheus.CounterVec
+	delayed *prometheus.CounterVec
 }
 
 // LimitsConfig describes a node. The zero value is one without limits of memory and audit log.
@@ -39,6 +42,8 @@ type LimitsConfig struct {
 	Memory      int64
 	MemoryShort func() bool
 	Audit       *fair.Audit
+	// Sessions is how many calls the HSM takes at a time, 0 for any number.
+	Sessions int
 }
 
 const (
@@ -50,6 +55,8 @@ const (
 	slotsWhenShort, bytesWhenShort = 16, 2 << 20
 	// aloneAfter is how many seconds after the last request of another tenant one counts as alone.
 	aloneAfter = 10
+	// strangers is the tenant of all requests whose caller is not known.
+	strangers = "unauthenticated"
 )
 
 // NewLimits makes the limits of a node.
@@ -57,6 +64,7 @@ func NewLimits(cfg LimitsConfig) *Limits {
 	memory := cmp.Or(cfg.Memory, math.MaxInt64)
 	l := &Limits{
 		memoryShort: cfg.MemoryShort, audit: cmp.Or(cfg.Audit, fair.NewAudit(0)),
+		pace: fair.NewPace(), sessions: cfg.Sessions > 0,
 		bodies:    fair.NewBytes(min(maxBodies, memory/16)),
 		responses: fair.NewBytes(min(maxResponses, memory/16)),
 		anonymous: fair.NewBytes(min(maxResponses, memory/16) / 4),
@@ -67,12 +75,54 @@ func NewLimits(cfg LimitsConfig) *Limits {
 		worked: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "trent_expensive_seconds_total", Help: "Time that expensive work has held a processor, by account.",
 		}, []string{"account"}),
+		delayed: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "trent_delayed_seconds_total", Help: "Time that responses were held back while the processors were saturated, by account.",
+		}, []string{"account"}),
 	}
 	if l.memoryShort == nil {
 		l.memoryShort = func() bool { return false }
 	}
-	l.queue = fair.NewQueue(runtime.GOMAXPROCS(0), func() bool { return time.Now().Unix()-l.mixedAt.Load() > aloneAfter })
+	processors := runtime.GOMAXPROCS(0)
+	if l.sessions { // a generation keeps its session for seconds
+		processors = min(processors, cfg.Sessions)
+	}
+	l.queue = fair.NewQueue(processors, func() bool { return l.alone(time.Now()) })
 	return l
+}
+
+// alone reports whether the node has had a single tenant for a while.
+func (l *Limits) alone(now time.Time) bool { return now.Unix()-l.mixedAt.Load() > aloneAfter }
+
+// onBehalf tells the HSM whose turn at its sessions a call takes.
+func (l *Limits) onBehalf(ctx context.Context, tenant string) context.Context {
+	if !l.sessions {
+		return ctx
+	}
+	return fair.WithTenant(ctx, tenant)
+}
+
+// giveWay lets the goroutines that wait for a processor go first. How long that takes shows how busy the node is.
+func (r *Request) giveWay() {
+	before := time.Since(r.Start)
+	runtime.Gosched()
+	r.waited = time.Since(r.Start) - before
+}
+
+// pace returns for how long a response of size bytes is held back, so that its tenant leaves processor time
+// to others.
+func (r *Request) pace(size int) time.Duration {
+	l, tenant := r.p.limits, r.Tenant
+	switch {
+	case r.Call.Caller == nil && r.Outcome.Err != nil:
+		tenant = strangers
+	case r.Call.Caller == nil || l.alone(r.Start): // another region has served it, or nobody would gain
+		return 0
+	}
+	delay := l.pace.Served(tenant, len(r.Body)+size, r.waited)
+	if delay > 0 {
+		l.delayed.WithLabelValues(tenant).Add(delay.Seconds())
+	}
+	return delay
 }
 
 // Register adds the metrics to a registry.
@@ -80,7 +130,7 @@ func (l *Limits) Register(r prometheus.Registerer) {
 	gauge := func(name, help string, value func() int64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value()) })
 	}
-	r.MustRegister(l.refused, l.worked,
+	r.MustRegister(l.refused, l.worked, l.delayed,
 		gauge("trent_expensive_waiting", "Requests that wait for a turn at expensive work.",
 			func() int64 { return int64(l.queue.Waiting()) }),
 		gauge("trent_request_body_bytes", "Memory of large request bodies.", l.bodies.Taken),

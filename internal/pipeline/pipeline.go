@@ -19,8 +19,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"runtime"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/trentkms/trent/api/throttle"
@@ -94,12 +94,13 @@ func (r *Request) run(ctx context.Context) (err error) {
 	}
 	// Other requests that have arrived are read first. They then take each step together, and more of
 	// them share a read round and a write of the audit log.
-	runtime.Gosched()
+	r.giveWay()
 	if err := r.arrive(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.p.cfg.Timeout)
 	defer cancel()
+	ctx = r.p.limits.onBehalf(ctx, strangers)
 	r.work = work.NewQueued(ctx, (*turns)(r))
 	defer r.work.Yield() // after a panic
 	if r.op, err = r.protocol.Decode(ctx, r); err != nil {
@@ -162,6 +163,7 @@ func (r *Request) attempt(ctx context.Context) (err error) {
 	if err := r.admit(); err != nil {
 		return err
 	}
+	ctx = r.p.limits.onBehalf(ctx, r.Tenant)
 	if err := r.throttle(ctx, CallerQuotas); err != nil {
 		return err
 	}
@@ -176,6 +178,9 @@ func (r *Request) attempt(ctx context.Context) (err error) {
 	}
 	r.allowed = true
 	r.Output, err = r.op.Perform(ctx, r)
+	if r.response.refused {
+		return r.shed("responses", ErrCrowded)
+	}
 	return err
 }
 
@@ -217,23 +222,23 @@ func (r *Request) fail(err error) {
 func (r *Request) respond() {
 	buf := responseBuffers.get()
 	defer responseBuffers.wipe(buf)
+	if r.Outcome.Err == nil {
+		*buf = slices.Grow(*buf, r.response.bytes) // growing by steps would leave four times as much garbage
+	}
 	*buf = r.protocol.Encode(r, *buf)
-	if size := cap(*buf); len(*buf) > largeResponse {
-		pool, tenant := r.p.limits.responses, r.Tenant
-		if r.Call.Caller == nil {
-			pool, tenant = r.p.limits.anonymous, r.Client.network()
-		}
-		if r.p.limits.take(pool, tenant, size) {
-			defer pool.Return(tenant, int64(size))
-		} else {
-			clear(*buf)
-			r.fail(r.shed("responses", ErrCrowded))
-			*buf = r.protocol.Encode(r, nil)
-		}
+	if len(*buf) > largeResponse && !r.reserve(cap(*buf)) {
+		clear(*buf)
+		r.fail(r.shed("responses", ErrCrowded))
+		*buf = r.protocol.Encode(r, nil)
+	}
+	if r.Outcome.Err != nil && len(*buf) <= largeResponse {
+		r.unreserve()
 	}
 	r.p.cfg.Metrics.served(r, len(*buf)+r.Streamed)
 	r.count()
 	r.logFailure()
+	delay := r.pace(len(*buf))
 	r.finish()
+	time.Sleep(delay)
 	r.protocol.Send(r, *buf)
 }

@@ -47,10 +47,12 @@ type Request struct {
 	event      string
 	buf        *[]byte // holds Body
 	reserved   int64   // bytes of Limits.bodies
+	response   reservation
 	work       work.Budget
 	lock       cluster.Gate  // held for the last attempt
 	waits      *atomic.Int64 // counts it among those that wait to be authenticated
 	slot       *atomic.Int64 // nil before the request is admitted
+	waited     time.Duration // for a processor
 	counted    Stage
 	allowed    bool
 	audited    bool
@@ -103,6 +105,7 @@ func (r *Request) finish() {
 // release ends the request. Goroutines that outlive it only have a context and rows of the state.
 func (r *Request) release() {
 	r.finish()
+	r.unreserve()
 	*r = Request{}
 	requests.Put(r)
 }

@@ -6,12 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/singleflight"
+
+	"github.com/trentkms/trent/internal/cache"
 )
 
 // Limits of fetching keys.
@@ -28,8 +29,6 @@ const (
 	// there chooses the issuer, and one that does not answer must not stop the others'.
 	maxWaiting   = 256
 	maxWaitingOf = 32
-	// maxIssuers bounds the issuers whose keys are kept, those asked less than pause ago apart.
-	maxIssuers = 1024
 )
 
 // Issuer is whom to ask for keys.
@@ -52,11 +51,11 @@ type Source struct {
 	roots   *x509.CertPool // nil for the system's
 	flights singleflight.Group
 	now     func() time.Time
+	issuers *cache.Cache[string, known] // by Issuer.name
 
 	mu        sync.Mutex
-	issuer    map[string]*known // by Issuer.name
-	waiting   int               // tokens
-	waitingOf map[string]int    // by account, none with 0
+	waiting   int            // tokens
+	waitingOf map[string]int // by account, none with 0
 }
 
 // known is what was fetched for one issuer.
@@ -70,7 +69,7 @@ type known struct {
 
 // NewSource makes a source that trusts the certificates of roots, nil for those of the system.
 func NewSource(roots *x509.CertPool) *Source {
-	return &Source{roots: roots, now: time.Now, issuer: make(map[string]*known), waitingOf: make(map[string]int)}
+	return &Source{roots: roots, now: time.Now, issuers: cache.New[string, known](cache.Shared, "key_sets"), waitingOf: make(map[string]int)}
 }
 
 // Verify checks a token's signature under the keys of its issuer, which are fetched if they are not known, are old, or have none
@@ -102,12 +101,8 @@ func (i *Issuer) name() string {
 }
 
 func (s *Source) lookup(from Issuer) known {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if k := s.issuer[from.name()]; k != nil {
-		return *k
-	}
-	return known{}
+	k, _ := s.issuers.Get(from.name())
+	return k
 }
 
 // usable reports whether the keys can serve, fresh or while the issuer does not answer.
@@ -164,21 +159,11 @@ func (s *Source) ask(from Issuer) known {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
 	set, err := s.fetch(ctx, from)
-	now := s.now()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	k := known{asked: now, err: err}
-	if old := s.issuer[from.name()]; old != nil {
-		k.set, k.at = old.set, old.at
+	k := s.lookup(from)
+	if k.asked, k.err = s.now(), err; err == nil {
+		k.set, k.at = set, k.asked
 	}
-	if err == nil {
-		k.set, k.at = set, now
-	}
-	if len(s.issuer) >= maxIssuers {
-		// Issuers that were asked a moment ago stay, so that naming many issuers does not cause more questions to any of them.
-		maps.DeleteFunc(s.issuer, func(_ string, k *known) bool { return now.Sub(k.asked) >= pause })
-	}
-	s.issuer[from.name()] = &k
+	s.issuers.Put(from.Account, from.name(), k)
 	return k
 }
 

@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/trentkms/trent/internal/cache"
 )
 
 // issuer is a provider on this machine.
@@ -149,18 +151,20 @@ func TestSourceAsksOnce(t *testing.T) {
 	}
 }
 
-// TestSourceAmongMany: to name more issuers than are remembered has none of them asked again at once.
+// TestSourceAmongMany: an account that names more issuers than are remembered has no other's asked again.
 func TestSourceAmongMany(t *testing.T) {
 	k := newSigner(t, "ES256", "k")
 	i := newIssuer(t, setOf(k.jwk("")))
-	s, clock := i.source()
-	for n := range maxIssuers - 1 {
-		s.issuer[fmt.Sprint(n)] = &known{asked: clock.Add(-time.Duration(n%2) * pause)}
-	}
+	s, _ := i.source()
+	pool := cache.NewPool(1 << 20)
+	s.issuers = cache.New[string, known](pool, "issuers")
 	tok := tokenOf(t, k)
 	another := i.who()
 	another.Thumbprints = []string{strings.Repeat("0", 40)} // counts as one more
-	for range 3 {
+	for round := range 3 {
+		for n := range 5000 {
+			s.issuers.Put("loud", fmt.Sprint(round, n), known{})
+		}
 		for _, from := range []Issuer{i.who(), another} {
 			if err := s.Verify(t.Context(), from, tok); err != nil {
 				t.Fatal(err)
@@ -170,8 +174,8 @@ func TestSourceAmongMany(t *testing.T) {
 	if n := i.asked.Load(); n != 2 {
 		t.Errorf("asked %d times for two issuers", n)
 	}
-	if n := len(s.issuer); n > maxIssuers/2+2 {
-		t.Errorf("%d issuers are remembered", n)
+	if limit, stats := pool.Stats(); stats["issuers"].Bytes > limit || stats["issuers"].Evictions == 0 {
+		t.Errorf("the issuers have %+v, want evictions and at most %d bytes", stats, limit)
 	}
 }
 

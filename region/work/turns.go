@@ -13,6 +13,12 @@ type Queue interface {
 	Wait(ctx context.Context, long bool) (Turn, error)
 }
 
+// Memory is a Queue that also shares the memory of answers.
+type Memory interface {
+	// Reserve reports whether the answer may grow to size bytes. If not, the request is refused.
+	Reserve(size int) bool
+}
+
 // Turn is the right to use a processor until Done is called.
 type Turn interface{ Done() }
 

@@ -79,6 +79,9 @@ func (b *Budget) Fits(bytes int) bool {
 	if bytes > b.bytes {
 		return false
 	}
+	if m, shared := b.queue.(Memory); shared && !m.Reserve(Bytes-b.bytes+bytes) {
+		return false
+	}
 	b.bytes -= bytes
 	return true
 }

@@ -73,6 +73,8 @@ type HSM struct {
 	Serial                 string `hcl:"serial,optional"` // pkcs11: serial number of the token, besides or instead of its label
 	// Parameters is text for the initialization of a PKCS#11 library; NSS needs it.
 	Parameters string `hcl:"parameters,optional"`
+	// LoadedKeys bounds the KMS keys that stay loaded in the module; 0 is the default.
+	LoadedKeys int `hcl:"loaded_keys,optional"`
 	// Seal opens the embedded module in place of a PIN.
 	Seal *Seal `hcl:"seal,block"`
 }
@@ -351,6 +353,9 @@ func (f *File) Complete(base string) error {
 }
 
 func (h *HSM) complete(base string) error {
+	if h.LoadedKeys < 0 {
+		return fmt.Errorf("loaded_keys is %d; it is a positive number, or absent for the default", h.LoadedKeys)
+	}
 	switch h.Kind {
 	case "embedded":
 		if h.Module != "" || h.Token != "" || h.Serial != "" || h.Sessions != 0 || h.AllowHostUnwrap {

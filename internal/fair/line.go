@@ -1,0 +1,100 @@
+package fair
+
+import (
+	"context"
+	"time"
+)
+
+type tenantKey struct{}
+
+// WithTenant says for whom the work under a context is done.
+func WithTenant(ctx context.Context, tenant string) context.Context {
+	return context.WithValue(ctx, tenantKey{}, tenant)
+}
+
+// TenantOf is what WithTenant has said, "" for the node's own work.
+func TenantOf(ctx context.Context) string {
+	tenant, _ := ctx.Value(tenantKey{}).(string)
+	return tenant
+}
+
+// Line lets tenants take turns at a semaphore, however many waiters each has. It is safe for
+// concurrent use.
+type Line struct{ head *Queue }
+
+// NewLine makes a line in which nobody waits.
+func NewLine() Line { return Line{NewQueue(1, func() bool { return false })} }
+
+// Take sends to the semaphore places, or returns the error of ctx. Only the head of the line waits
+// at the channel, which would serve all in the order of their arrival.
+func (l Line) Take(ctx context.Context, tenant string, places chan<- struct{}) error {
+	select {
+	case places <- struct{}{}:
+		return nil
+	default:
+	}
+	turn, err := l.head.Wait(ctx, tenant, false)
+	if err != nil {
+		return err
+	}
+	defer turn.Done()
+	select {
+	case places <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Waiting is how many wait behind the head of the line.
+func (l Line) Waiting() int { return l.head.Waiting() }
+
+// Log shares the replicated log among accounts. It is safe for concurrent use.
+type Log struct {
+	places       chan struct{}
+	entry, large Line
+	bytes        bucket // belongs to the head of large
+}
+
+const (
+	// logPlaces is how many entries are under way: two of Raft's batches, so that the next one is
+	// full when the first is written, and a newcomer waits for no more.
+	logPlaces = 128
+	// smallEntry is how many bytes of an entry are free. The rest counts for logBurst and logRate.
+	smallEntry        = 8 << 10
+	logBurst, logRate = 32 << 20, 4 << 20
+)
+
+// NewLog makes the shares of an idle log.
+func NewLog() *Log {
+	return &Log{places: make(chan struct{}, logPlaces), entry: NewLine(), large: NewLine()}
+}
+
+// Enter waits until an account may append an entry, or returns the error of ctx. Leave must follow.
+func (l *Log) Enter(ctx context.Context, account string, bytes int) error {
+	if bytes > smallEntry {
+		if err := l.pay(ctx, account, bytes-smallEntry); err != nil {
+			return err
+		}
+	}
+	return l.entry.Take(ctx, account, l.places)
+}
+
+// Leave says that an entry is no longer under way.
+func (l *Log) Leave() { <-l.places }
+
+// Waiting is about how many entries wait.
+func (l *Log) Waiting() int { return l.entry.Waiting() + l.large.Waiting() }
+
+// pay keeps its turn until the bytes are earned, so accounts that get equal time get equal bytes.
+func (l *Log) pay(ctx context.Context, account string, bytes int) error {
+	turn, err := l.large.head.Wait(ctx, account, false)
+	if err != nil {
+		return err
+	}
+	defer turn.Done()
+	l.bytes.spend(time.Now(), limit{logBurst, logRate}, float64(bytes))
+	debt := l.bytes.spent - logBurst
+	time.Sleep(time.Duration(debt / logRate * float64(time.Second))) // 1/8 s for the largest entry
+	return nil
+}

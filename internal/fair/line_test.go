@@ -1,0 +1,114 @@
+package fair
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// clients runs n loops for a time, and counts their rounds.
+func clients(all *sync.WaitGroup, n int, lasts time.Duration, round func()) *atomic.Int64 {
+	rounds, end := new(atomic.Int64), time.Now().Add(lasts)
+	for range n {
+		all.Go(func() {
+			for round(); time.Now().Before(end); round() {
+				rounds.Add(1)
+			}
+		})
+	}
+	return rounds
+}
+
+func TestLog(t *testing.T) {
+	const commit = 10 * time.Millisecond
+	for _, c := range []struct {
+		name          string
+		flood, other  int // bytes of an entry
+		least, most   int64
+		longestOfWait time.Duration
+	}{
+		{"small entries", 1 << 10, 1 << 10, 12_000, 12_800, 2 * commit},
+		{"large entries", 264 << 10, 1 << 10, 140, 146, commit},
+		{"large entries of both", 264 << 10, 40 << 10, 135, 146, 130 * time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := NewLog()
+			write := func(account string, bytes int) (waited time.Duration) {
+				start := time.Now()
+				if err := l.Enter(t.Context(), account, bytes); err != nil {
+					t.Error(err)
+				}
+				defer l.Leave()
+				defer time.Sleep(commit)
+				return time.Since(start)
+			}
+			var all sync.WaitGroup
+			written := clients(&all, 800, time.Second, func() { write("a", c.flood) })
+			time.Sleep(time.Second / 2)
+			if got := write("b", c.other); got > c.longestOfWait || l.Waiting() == 0 {
+				t.Errorf("%s: another account waits %v beside %d entries, want up to %v", c.name, got, l.Waiting(), c.longestOfWait)
+			}
+			if all.Wait(); written.Load() < c.least || written.Load() > c.most {
+				t.Errorf("%s: a flood writes %d in a second, want %d to %d", c.name, written.Load(), c.least, c.most)
+			}
+		})
+	}
+}
+
+func TestLineDropsWhoHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, places := NewLine(), make(chan struct{})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		var all sync.WaitGroup
+		for range 3 {
+			all.Go(func() {
+				if err := l.Take(ctx, "a", places); !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("Take without a place = %v, want the deadline", err)
+				}
+			})
+		}
+		if all.Wait(); len(l.head.flows) != 0 {
+			t.Errorf("the empty line has %d flows, want none", len(l.head.flows))
+		}
+	})
+}
+
+// One processor serves requests of 200 µs in the order of their arrival.
+func TestPace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const takes = 200 * time.Microsecond
+		p, processor := NewPace(), make(chan struct{}, 1)
+		call := func(tenant string) time.Duration {
+			start := time.Now()
+			processor <- struct{}{}
+			waited := time.Since(start)
+			time.Sleep(takes)
+			<-processor
+			time.Sleep(p.Served(tenant, 0, waited))
+			return time.Since(start)
+		}
+		var all sync.WaitGroup
+		flood := clients(&all, 500, 6*time.Second, func() { call("a") })
+		time.Sleep(3 * time.Second)
+		before, calls, took := flood.Load(), 0, time.Duration(0)
+		clients(&all, 1, 3*time.Second, func() {
+			calls, took = calls+1, took+call("b")
+			time.Sleep(10 * time.Millisecond)
+		})
+		all.Wait()
+		mean, share := took/time.Duration(calls), time.Duration(flood.Load()-before)*takes*100/(3*time.Second)
+		t.Logf("a call takes %v beside a flood that gets %d %%", mean, share)
+		if mean > 5*time.Millisecond || share < 50 {
+			t.Errorf("a call takes %v beside a flood that gets %d %% of the processor, want up to 5 ms (100 unpaced) and over 50 %%", mean, share)
+		}
+		time.Sleep(time.Second)
+		if got := call("a"); got != takes {
+			t.Errorf("a second after the flood its tenant's call takes %v, want %v", got, takes)
+		}
+	})
+}
