@@ -144,6 +144,11 @@ backup-drill: ## lose a region under load and restore it from S3 and the recover
 region-drill: ## lose, restore, forget and separate regions in any order, with the manual's commands; TRENT_WALK_SEEDS sets the number of walks, TRENT_WALK_FIRST the first seed
 	TRENT_WALK_SEEDS=$${TRENT_WALK_SEEDS:-20} $(GO) test -count=1 -timeout 60m -run '^TestProceduresInAnyOrder$$' -v ./integration/cluster
 
+.PHONY: noisy
+noisy: build ## flood NODES nodes of 1 GiB from one account for DURATION, and show what a second account notices (docs/limits.md)
+	TRENT_TEST_BINARY=$(CURDIR)/bin/trent $(GO) test -count=1 -timeout 0 -run '^TestNoisyNeighbour$$' -v ./integration/cluster \
+		-noisy.duration $(DURATION) -noisy.nodes $(or $(NODES),3)
+
 bench: build ## run the benchmarks; DURATION limits each measurement
 	$(GO) run ./integration/bench -duration $(DURATION)
 

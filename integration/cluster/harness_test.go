@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -43,6 +44,8 @@ type regionOf struct {
 	hsm func(p *process) string
 	// roots are the certificate authorities of the nodes; nil if they serve without TLS.
 	roots *x509.CertPool
+	// under is a command that runs each node, such as prlimit with its flags.
+	under []string
 }
 
 // process is one node.
@@ -295,7 +298,8 @@ func (r *regionOf) eventually(what string, ok func() bool) {
 // start runs the node's process.
 func (p *process) start() {
 	p.region.t.Helper()
-	cmd := p.region.command(p.binary, "server", "--config", p.config)
+	line := slices.Concat(p.region.under, []string{p.binary, "server", "--config", p.config})
+	cmd := p.region.command(line[0], line[1:]...)
 	cmd.Stdout, cmd.Stderr = p.log, p.log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
