@@ -374,3 +374,29 @@ func serviceLinkedRoles(t *testing.T, l *grantLab) {
 	_, err = c.GetRole(ctx, &iam.GetRoleInput{RoleName: role.RoleName})
 	wantFailure(t, "afterwards", err, "NoSuchEntity: …")
 }
+
+// TestTokensOfAllUsers: AllUsers lists the account's tokens in pages, and no other account's.
+func TestTokensOfAllUsers(t *testing.T) {
+	l := newGrantLab(t)
+	c, ctx := l.root(owner).iam, t.Context()
+	for _, user := range []string{"ann", "ben"} {
+		l.newUser(owner, user, "")
+		testutil.Must(c.CreateServiceSpecificCredential(ctx,
+			&iam.CreateServiceSpecificCredentialInput{UserName: &user, ServiceName: aws.String("vault")}))(t)
+	}
+	in := &iam.ListServiceSpecificCredentialsInput{AllUsers: aws.Bool(true), MaxItems: aws.Int32(1)}
+	if out := testutil.Must(l.root(partner).iam.ListServiceSpecificCredentials(ctx, in))(t); len(out.ServiceSpecificCredentials) != 0 {
+		t.Errorf("ListServiceSpecificCredentials(another account) = %+v, want none", out.ServiceSpecificCredentials)
+	}
+	users := map[string]int{}
+	for more := true; more; {
+		out := testutil.Must(c.ListServiceSpecificCredentials(ctx, in))(t)
+		for _, token := range out.ServiceSpecificCredentials {
+			users[*token.UserName]++
+		}
+		more, in.Marker = out.IsTruncated, out.Marker
+	}
+	if users["ann"] != 1 || users["ben"] != 1 || len(users) != 2 {
+		t.Errorf("ListServiceSpecificCredentials(AllUsers) lists tokens of %v, want one each of ann and ben", users)
+	}
+}

@@ -147,21 +147,25 @@ type ListTokensOutput struct {
 
 // ListTokens is IAM's ListServiceSpecificCredentials.
 func (s Service) ListTokens(_ context.Context, c *region.Call, in *ServiceSpecificCredentialsInput) (*ListTokensOutput, error) {
-	if in.AllUsers.Or(false) {
-		return nil, iamfault.InvalidInput("AllUsers is not supported. Name a user.")
-	}
-	u, err := self(c, in.Of.UserName)
-	if err != nil {
-		return nil, err
+	users, of := c.State.Identities(c.Caller.Account, fsm.IdentityUser, ""), "*"
+	if !in.ofAllUsers() {
+		u, err := self(c, in.Of.UserName)
+		if err != nil {
+			return nil, err
+		}
+		users, of = slices.Values([]*fsm.Identity{u}), principalOf(u)
 	}
 	var all []Token
 	if in.ServiceName.Or(TokenService) == TokenService {
-		for _, token := range tokensOf(u) {
-			all = append(all, showToken(u, &token))
+		for u := range users {
+			for _, token := range tokensOf(u) {
+				all = append(all, showToken(u, &token))
+			}
 		}
 	}
 	out := &ListTokensOutput{Tokens: []Token{}}
-	out.Marker, out.IsTruncated, err = slicePage(c, principalOf(u), page{in.Of.Marker, in.Of.MaxItems}, all,
+	var err error
+	out.Marker, out.IsTruncated, err = slicePage(c, of, page{in.Of.Marker, in.Of.MaxItems}, all,
 		func(t Token) string { return t.ID }, &out.Tokens)
 	return out, err
 }

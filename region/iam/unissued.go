@@ -64,7 +64,16 @@ type ServiceSpecificCredentialsInput struct {
 }
 
 // Resolve implements Input.
-func (in *ServiceSpecificCredentialsInput) Resolve(r *region.Resolver) error { return in.Of.Resolve(r) }
+func (in *ServiceSpecificCredentialsInput) Resolve(r *region.Resolver) error {
+	if in.ofAllUsers() {
+		return resolveNamed(r, "user/", region.Conditions{}) // as ListUsers does
+	}
+	return in.Of.Resolve(r)
+}
+
+func (in *ServiceSpecificCredentialsInput) ofAllUsers() bool {
+	return in.AllUsers.Or(false) && !in.Of.UserName.Set
+}
 
 // VirtualMFADevicesInput asks for a page of the account's virtual devices.
 type VirtualMFADevicesInput struct {
