@@ -14,7 +14,7 @@ VERSION := $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS := -X $(ROOT)/internal/node.Version=$(VERSION)
 PACKAGES := ./...
 
-.PHONY: package alerts kubernetes clients chart debian help build run cluster test check fmt vet staticcheck web unit race integration fuzz restore-drill backup-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
+.PHONY: package alerts kubernetes clients chart debian help build run cluster test check fmt vet staticcheck web web-modules unit race integration fuzz restore-drill backup-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
 
 help: ## list the commands
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
@@ -122,8 +122,11 @@ vuln: ## look for known vulnerabilities in what the program calls (asks vuln.go.
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/trent
 
 # The console's modules. The tools that check them are in api/console/package.json; the console itself needs neither Node nor a build.
-web: tools
-	@cd api/console && { cmp -s package-lock.json node_modules/.installed || { npm ci --no-audit --no-fund --loglevel=error && cp package-lock.json node_modules/.installed; }; } && npm run --silent check
+web: web-modules
+	@cd api/console && npm run --silent check
+
+web-modules: tools
+	@cd api/console && { cmp -s package-lock.json node_modules/.installed || { npm ci --no-audit --no-fund --loglevel=error && cp package-lock.json node_modules/.installed; }; }
 
 fuzz: ## run every fuzz target for DURATION
 	@.ci/fuzz $(DURATION)

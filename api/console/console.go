@@ -40,6 +40,10 @@ type Config struct {
 	Door *Door
 	// SignIns are the ways to sign in with an OpenID Connect provider.
 	SignIns []SignIn
+	// KeySpecs are the key specs that the HSM has, by key usage; nil offers all.
+	KeySpecs map[string][]string
+	// AdminSocket is added to the commands that pages show. It is public, so only a development node sets it.
+	AdminSocket string
 }
 
 // file is a static file in the form in which it is sent.
@@ -71,7 +75,10 @@ func New(cfg Config) *Console {
 	if err != nil {
 		panic("console: the files in the program cannot be read: " + err.Error())
 	}
-	about, err := json.Marshal(map[string]any{"region": cfg.Region, "partition": cfg.Partition, "version": cfg.Version, "tokens": cfg.Door != nil, "signIns": append([]SignIn{}, cfg.SignIns...)})
+	about, err := json.Marshal(map[string]any{
+		"region": cfg.Region, "partition": cfg.Partition, "version": cfg.Version, "tokens": cfg.Door != nil,
+		"signIns": append([]SignIn{}, cfg.SignIns...), "keySpecs": cfg.KeySpecs, "socket": cfg.AdminSocket,
+	})
 	if err != nil {
 		panic("console: " + err.Error()) // strings and a bool
 	}

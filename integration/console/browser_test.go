@@ -85,7 +85,7 @@ func newTab(t *testing.T, b context.Context) *tab {
 			t.Errorf("the page complains: %s", c)
 		}
 	})
-	p.do("open a tab", chromedp.EmulateViewport(1280, 860))
+	p.do("open a tab", chromedp.EmulateViewport(1440, 900))
 	return p
 }
 

@@ -38,7 +38,7 @@ func (p *tab) signIn(s *trenttest.Server, id, secret string) {
 // user creates a user with an access key on the console's pages, and returns the key.
 func (p *tab) user(name string) (id, secret string) {
 	p.t.Helper()
-	p.press("People and roles")
+	p.press("Identities")
 	p.press("Create a user")
 	p.write("Name", name)
 	p.press("Create")
@@ -82,30 +82,33 @@ func TestConsole(t *testing.T) {
 	p.see("Line 1")
 	p.write("Key policy", `{"Version": "2012-10-17", "Statement": {"Effect": "Alow", "Principal": "*", "Action": "kms:*", "Resource": "*"}}`)
 	p.see(`The Effect of statement 1 must be "Allow" or "Deny".`)
+	p.press("Tags")
+	p.see("Unsaved changes to the key policy of orders")
+	p.press("Review")
+	p.see(`The Effect of statement 1 must be "Allow" or "Deny".`)
 	p.press("Start over")
+	p.press("Discard")
 	p.see("Valid")
-	p.press("Choose people and roles")
-	p.tickIn("May use the key", "maria")
-	p.press("Write the policy")
-	p.see("May use it maria")
-	p.press("What would change?")
-	p.see("gains Encrypt, Decrypt, GenerateDataKey, DescribeKey")
-	p.picture("policy")
+	p.write("Key policy", `{"Version": "2012-10-17", "Statement": [
+		{"Effect": "Allow", "Principal": {"AWS": "111122223333"}, "Action": "kms:*", "Resource": "*"},
+		{"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam::111122223333:user/nils"}, "Action": "kms:Decrypt", "Resource": "*",
+		 "Condition": {"StringEquals": {"kms:EncryptionContext:tenant": "acme"}}}]}`)
+	p.press("Review and save")
+	p.see("nils gains Decrypt, only if encryption context tenant = acme")
+	p.accessible()
 	p.press("Save")
-	p.see("Save this key policy?")
-	p.press("Save")
-	p.see("The policy is in force")
+	p.see("The key policy is saved")
 
-	p.press("Who can use it")
-	p.see("maria")
-	p.tick("Show also who cannot")
-	p.see("Encrypt: no")
-	p.picture("access")
+	p.press("Access")
+	p.see("nils user No Only if encryption context tenant = acme")
+	p.press("Give access")
+	p.write("User or role", "maria")
+	p.see("maria gains Decrypt, DescribeKey")
+	p.press("Save")
+	p.see("maria user No Yes No")
 	p.press("Why maria may or may not")
-	p.see("“Allow use of the key” in the key policy")
-	p.press("Close")
-	p.press("Why nils may or may not")
-	p.see("That is not enough: the policies of nils would have to allow it too.")
+	p.see("Allow Decrypt only")
+	p.accessible()
 	p.press("Close")
 
 	blob, err := s.Client().Encrypt(t.Context(), &kms.EncryptInput{KeyId: &id, Plaintext: []byte("4111")})
@@ -122,14 +125,13 @@ func TestConsole(t *testing.T) {
 	if err := decrypt(nilsID, nilsSecret); err == nil {
 		t.Error("nils decrypts")
 	}
-	p.press("What happened")
+	p.press("Audit log")
 	p.write("Operation", "Decrypt")
-	p.press("Show")
-	p.see("nils Decrypt refused: AccessDenied")
-	p.see("maria Decrypt")
-	p.press("What happened")
+	p.press("Search")
+	p.see("nils Decrypt orders AccessDenied Why? 127.0.0.1")
+	p.see("maria Decrypt orders OK")
+	p.press("Audit log")
 	p.see("PutKeyPolicy")
-	p.picture("trail")
 
 	t.Run("manage", func(t *testing.T) { manage(t, p, id) })
 	t.Run("no rights", func(t *testing.T) { noRights(t, s, newTab(t, b), nilsID, nilsSecret) })
@@ -158,6 +160,16 @@ func manage(t *testing.T, p *tab, id string) {
 	p.t = t
 	p.press("Keys")
 	p.press("orders")
+	p.press("Try it")
+	p.write("Plaintext", "grüezi <b>")
+	p.press("Encrypt")
+	p.see("Encrypted.")
+	p.write("Encryption context", "tenant=other")
+	p.press("Decrypt")
+	p.see("another key or encryption context")
+	p.write("Encryption context", " ")
+	p.press("Decrypt")
+	p.see("Decrypted: grüezi <b>")
 	p.press("Aliases")
 	p.press("Add an alias")
 	p.write("Alias", "cards")
@@ -189,29 +201,31 @@ func manage(t *testing.T, p *tab, id string) {
 	p.press("Enable")
 	p.see("Enabled")
 	p.press("Schedule deletion")
-	p.see("last used")
+	p.see("by root (Decrypt")
 	p.press("Schedule deletion")
 	p.see("Tick the box to confirm")
 	p.tick("Nothing needs this any more. Delete it after 30 days.")
 	p.press("Schedule deletion")
-	p.see("This key is deleted in")
-	p.press("What is coming")
-	p.see("The key is deleted")
+	p.see("This key will be deleted in")
+	p.press("Upcoming")
+	p.see("Key deletion")
 	p.open(eval[string](p, "location.origin") + "/console/#/key/" + id)
 }
 
 // noRights: every page says so to a user without permissions, and the end of a session leads to the sign-in page.
 func noRights(t *testing.T, s *trenttest.Server, p *tab, id, secret string) {
 	p.signIn(s, id, secret)
+	p.see("Hidden by your permissions")
+	p.press("Keys")
 	p.see("You may not do this")
 	p.see("is not authorized to perform: kms:ListKeys")
-	for _, page := range []string{"What is coming", "People and roles", "What happened", "Region"} {
+	for _, page := range []string{"Upcoming", "Identities", "Audit log", "Region"} {
 		p.press(page)
 		p.do(page, chromedp.WaitVisible(`main [role=alert]`))
 	}
 	owner := newTab(t, p.ctx)
 	owner.open(s.Console())
-	owner.press("People and roles")
+	owner.press("Identities")
 	owner.press("nils")
 	owner.press("Delete the access key " + id)
 	owner.press("Delete")
@@ -273,15 +287,12 @@ func looks(t *testing.T, s *trenttest.Server, p *tab) {
 	}
 	p.press("Keys")
 	p.see("release-signing")
-	p.picture("keys")
 	p.press("Create a key")
 	p.see("maria user")
-	p.picture("create")
 	p.press("Region")
-	p.see("The node is well")
+	p.see("Healthy, but not redundant")
 	p.see("On-demand rotations per KMS key 1 25")
 	p.see("trent operator step-down")
-	p.picture("region")
 	p.press("Keys")
 	p.press("Columns")
 	p.tick("Regions")
@@ -298,15 +309,14 @@ func looks(t *testing.T, s *trenttest.Server, p *tab) {
 		t.Fatal(err)
 	}
 	p.do("take a phone", chromedp.EmulateViewport(390, 780, chromedp.EmulateMobile))
-	for _, page := range []string{"Region", "What happened", "People and roles", "What is coming", "Keys"} {
+	for _, page := range []string{"Region", "Audit log", "Identities", "Upcoming", "Overview", "Keys"} {
 		p.press(page)
 		p.do(page, chromedp.WaitNotPresent(`main .skeleton`))
 		if over := eval[int](p, "document.documentElement.scrollWidth - innerWidth"); over > 0 {
 			t.Errorf("%s is %d pixels wider than a phone", page, over)
 		}
 	}
-	p.picture("phone")
-	p.do("back to the desk", chromedp.EmulateViewport(1280, 860))
+	p.do("back to the desk", chromedp.EmulateViewport(1440, 900))
 }
 
 // keyboard: all controls can be reached and left without a mouse.
@@ -321,9 +331,9 @@ func keyboard(t *testing.T, p *tab) {
 		t.Errorf("after the skip link %q has the focus", got)
 	}
 	eval[bool](p, "document.querySelector('.menu a').focus(), true")
-	p.do("go on", chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.Enter))
+	p.do("go on", chromedp.KeyEvent(strings.Repeat(kb.Tab, 3)), chromedp.KeyEvent(kb.Enter))
 	p.see("Create a user")
-	if got := focused(); got != "People and roles" {
+	if got := focused(); got != "Identities" {
 		t.Errorf("on a new page %q has the focus", got)
 	}
 	p.do("open a dialog", chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.Enter), chromedp.WaitVisible("dialog[open]"))
@@ -334,6 +344,23 @@ func keyboard(t *testing.T, p *tab) {
 	if got := focused(); got != "Create a user" {
 		t.Errorf("after the dialog %q has the focus", got)
 	}
+	p.do("search", chromedp.KeyEvent("/"), chromedp.WaitVisible("dialog[open]"), chromedp.KeyEvent("release-s"+kb.Enter))
+	p.see("Signs what we ship")
+	p.press("Try it")
+	p.write("Message", "v1")
+	p.press("Sign")
+	p.see("Signed.")
+	p.press("Verify")
+	p.see("The signature is valid")
+	p.write("Message", "v2")
+	p.press("Verify")
+	p.see("Not valid for this message")
+	p.press("Disable")
+	p.press("Disable")
+	p.see("Disabled")
+	if got := focused(); got != "release-signing" {
+		t.Errorf("after its button has gone %.40q has the focus, want the title", got)
+	}
 }
 
 // TestNodeDies: the page says that the node does not answer, and continues when the node is back.
@@ -343,11 +370,12 @@ func TestNodeDies(t *testing.T) {
 	p := newTab(t, browser(t))
 	p.open(s.Console())
 	p.see("No keys yet")
+	p.see("aws kms create-key --endpoint-url " + s.Endpoint)
 	if err := s.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	p.press("What is coming")
+	p.press("Upcoming")
 	p.see("The node does not answer")
 	if _, err := s.Restart(); err != nil {
 		t.Fatal(err)
@@ -364,27 +392,27 @@ func TestAccountTrail(t *testing.T) {
 	p := newTab(t, b)
 	p.open(s.Console())
 	id, secret := p.user("auditor")
-	p.press("Write one")
+	p.press("Add an inline policy")
 	p.write("Name", "look")
 	p.write("Document", `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"cloudtrail:LookupEvents","Resource":"*"}}`)
 	p.press("Save")
 	p.see("The policy is in force")
 	q := newTab(t, b)
 	q.signIn(s, id, secret)
-	q.see("You may not do this")
-	q.press("What happened")
+	q.see("Hidden: you need kms:ListKeys")
+	q.press("Audit log")
 	q.see("PutUserPolicy")
 	q.write("Operation", "CreateAccessKey")
-	for lookUpEvents(t, s) == http.StatusOK { // uses up the account's requests for this second
+	for searchEvents(t, s) == http.StatusOK { // uses up the account's requests for this second
 	}
-	q.press("Show")
+	q.press("Search")
 	q.see("root CreateAccessKey")
 }
 
-func lookUpEvents(t *testing.T, s *trenttest.Server) (status int) {
+func searchEvents(t *testing.T, s *trenttest.Server) (status int) {
 	t.Helper()
 	answer, err := s.Do(t.Context(), trenttest.Request{Body: []byte(`{}`), Service: "cloudtrail", Header: map[string][]string{
-		"X-Amz-Target": {"com.amazonaws.cloudtrail.v20131101.CloudTrail_20131101.LookupEvents"},
+		"X-Amz-Target": {"TrentAudit.SearchEvents"},
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -12,11 +12,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/chromedp/chromedp"
 )
 
-var writeManual = flag.Bool("write-manual", false, "take the pictures of docs/console.md again")
+var (
+	writeManual   = flag.Bool("write-manual", false, "take the pictures of docs/console.md again")
+	manualTraffic = flag.Duration("manual-traffic", 5*time.Minute, "how long the demo runs before its pictures are taken")
+)
 
 // picture takes a picture for the manual if -write-manual is set. It removes temporary messages first.
 func (p *tab) picture(name string) {

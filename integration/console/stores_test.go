@@ -20,6 +20,7 @@ func TestKeyStores(t *testing.T) {
 	file := filepath.Join(manager.Dir, "xks.json")
 	p := newTab(t, browser(t))
 	p.open(s.Console())
+	p.press("Keys")
 	p.press("Key stores")
 	p.press("Add the first key store")
 	p.write("Name", "ours")

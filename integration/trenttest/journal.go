@@ -74,8 +74,8 @@ type recorder struct {
 
 const targetHeader, targetPrefix = "X-Amz-Target", "TrentService."
 
-// trailPrefix begins the names of CloudTrail's operations in requests.
-const trailPrefix = "com.amazonaws.cloudtrail.v20131101.CloudTrail_20131101."
+// These begin the names of the operations that read the audit log.
+const trailPrefix, searchPrefix = "com.amazonaws.cloudtrail.v20131101.CloudTrail_20131101.", "TrentAudit."
 
 // RoundTrip implements http.RoundTripper. An answer that violates the protocol is an error.
 func (t *recorder) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -95,7 +95,7 @@ func (t *recorder) RoundTrip(r *http.Request) (*http.Response, error) {
 		Operation: strings.TrimPrefix(r.Header.Get(targetHeader), targetPrefix), Status: resp.StatusCode,
 		RequestID: resp.Header.Get("X-Amzn-Requestid"),
 	}
-	a.Operation = strings.TrimPrefix(a.Operation, trailPrefix)
+	a.Operation = strings.TrimPrefix(strings.TrimPrefix(a.Operation, trailPrefix), searchPrefix)
 	if err := t.journal.add(a.read(resp, body)); err != nil {
 		return nil, err
 	}

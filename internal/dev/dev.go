@@ -31,7 +31,7 @@ import (
 type Options struct {
 	Listen, Data, Region, Account string
 	KMIPListen                    string
-	TLS, XKS, KMIP                bool
+	TLS, XKS, KMIP, Demo          bool
 	Routes                        []string
 	AccessKey, SecretKey          string
 	HSM, HSMToken, HSMPINFile     string
@@ -59,6 +59,9 @@ func (o *Options) Run(ctx context.Context, out io.Writer) error {
 	defer o.door.Close()
 	if o.Regions != "" && o.KMIP {
 		return exit.Usage(errors.New("--kmip is for one region: secrets are not replicated"))
+	}
+	if o.Regions != "" && o.Demo {
+		return exit.Usage(errors.New("--demo fills one region; leave out --regions"))
 	}
 	if o.Regions != "" {
 		return o.runRegions(ctx, out)
@@ -115,6 +118,7 @@ func (o *Options) Run(ctx context.Context, out io.Writer) error {
 	_, _ = fmt.Fprintf(out, "Trent %s serves region %s, account %s on %s\n\n%s\nThe same is in %s:\n\n  . %s\n  aws kms create-key\n\n",
 		node.Version, cfg.Region, cfg.Account, env.Endpoint, env.Lines(), path, path)
 	o.openConsole(out, env)
+	o.startDemo(ctx, out, env)
 	n.Work()
 	return n.Run(ctx, append(kmip[0], l)...)
 }

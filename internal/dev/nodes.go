@@ -192,6 +192,7 @@ func (o *Options) runNodes(ctx context.Context, out io.Writer) error {
 	_, _ = fmt.Fprintf(out, "Trent %s serves region %s, account %s with %d nodes; the first is on %s\n\n%s\nThe same is in %s:\n\n  . %s\n  aws kms create-key\n\n",
 		node.Version, first.Region, first.Account, len(g.nodes), env.Endpoint, env.Lines(), path, path)
 	o.openConsole(out, env)
+	o.startDemo(ctx, out, env)
 	g.work()
 	return g.run(ctx, listeners)
 }

@@ -9,17 +9,41 @@ import (
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/console"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/region/keyspec"
+	"github.com/trentkms/trent/region/shape"
 )
 
 // console returns the web console of this node. A door signs people in with a token; nil for none.
 func (n *Node) console(door *console.Door, signIns []config.SignIn) *console.Console {
 	cfg := console.Config{Region: n.cfg.Region, Partition: n.service.Partition(), Version: Version, Door: door}
+	cfg.KeySpecs = keySpecs(n.module.Capabilities())
+	if n.cfg.Dev {
+		cfg.AdminSocket = n.cfg.AdminSocket
+	}
 	for _, s := range signIns {
 		cfg.SignIns = append(cfg.SignIns, console.SignIn{
 			Name: s.Name, Issuer: s.Issuer, ClientID: s.ClientID, Scope: s.Scope, TokenEndpoint: s.TokenEndpoint, Role: s.Role,
 		})
 	}
 	return console.New(cfg)
+}
+
+// keySpecs returns the key specs that an HSM has, by key usage.
+func keySpecs(caps hsm.Capabilities) map[string][]string {
+	specs := make(map[string][]string)
+	for _, spec := range keyspec.Specs() {
+		row, _ := keyspec.Lookup(spec)
+		for _, usage := range []shape.KeyUsageType{
+			shape.KeyUsageEncryptDecrypt, shape.KeyUsageSignVerify, shape.KeyUsageGenerateVerifyMac, shape.KeyUsageKeyAgreement,
+			shape.KeyUsageEncapsulate,
+		} {
+			if keyspec.CheckPair(spec, shape.Some(usage)) == nil && caps.Can(row.HSM, keyspec.HSMUsage(spec, usage)) {
+				specs[string(usage)] = append(specs[string(usage)], string(spec))
+			}
+		}
+	}
+	return specs
 }
 
 // fromBrowser reports whether a request wants a page.

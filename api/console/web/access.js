@@ -1,140 +1,122 @@
-// Who can use a key, and why: the service decides for each principal as it would decide a call, and says which statements decided.
+// Who can use a key, and giving access.
 
-import { iam, kms, pages } from './client.js';
+import { current, kms } from './client.js';
 import { fill, h, own } from './dom.js';
-import { list } from './xml.js';
-import { alert, badge, button, card, later, notice, show, table } from './ui.js';
+import { draftOf } from './drafts.js';
+import { aliasOf, principalLink } from './names.js';
+import { levelsOf, principals, withAccess } from './policy.js';
+import { ask, button, card, field, later, notice, optional, refresh, say, show, table } from './ui.js';
+import { actionNames, analyse, answerBadge, conditionsOf, difference, principalName, statements, warnings } from './verdict.js';
 
 /** @typedef {import('./key.js').Metadata} Metadata */
-/** @typedef {{name: string, arn: string, kind: string}} Principal */
-/** @typedef {{EvalActionName: string, EvalDecision: string, MatchedStatements: any, EvalSteps: any}} Result */
+/** @typedef {import('./verdict.js').Verdict} Verdict */
 
-const most = 200;
+/**
+ * @typedef {object} Row
+ * @property {import('./verdict.js').Principal} Principal
+ * @property {Array<Verdict & {Actions: string[]}>} [Access]
+ * @property {Array<Verdict & {Kind: string, Action?: string, Via?: string[]}>} [Indirect]
+ * @property {boolean} [MoreIndirect]
+ */
 
-/** The account's users and roles. */
-export async function principals() {
-  const [users, roles] = await Promise.all([['User', 'user'], ['Role', 'role']].map(([type, kind]) => pages(async (Marker) => {
-    const out = await iam(`List${type}s`, { Marker, MaxItems: 100 });
-    return { items: list(out[`${type}s`]).map((i) => ({ name: i[`${type}Name`], arn: i.Arn, kind })), next: out.IsTruncated === 'true' ? out.Marker : undefined };
-  }, most)));
-  return { items: /** @type {Principal[]} */ ([...users.items, ...roles.items]), more: users.more || roles.more };
-}
-
-/** @type {Record<string, string[]>} */
-const actions = {
-  ENCRYPT_DECRYPT: ['Encrypt', 'Decrypt', 'GenerateDataKey'], SIGN_VERIFY: ['Sign', 'Verify'], GENERATE_VERIFY_MAC: ['GenerateMac', 'VerifyMac'], KEY_AGREEMENT: ['DeriveSharedSecret'],
+/** The actions that get a column, if they suit the key. The others are behind "Why?". */
+const columns = {
+  'kms:Encrypt': 'Encrypt', 'kms:Decrypt': 'Decrypt', 'kms:GenerateDataKey': 'Data keys', 'kms:Sign': 'Sign', 'kms:Verify': 'Verify',
+  'kms:GenerateMac': 'Generate MAC', 'kms:VerifyMac': 'Verify MAC', 'kms:DeriveSharedSecret': 'Derive secret', 'kms:Decapsulate': 'Decapsulate',
+  'kms:PutKeyPolicy': 'Change policy', 'kms:ScheduleKeyDeletion': 'Delete',
 };
 
-const management = ['DescribeKey', 'PutKeyPolicy', 'DisableKey', 'ScheduleKeyDeletion', 'CreateGrant'].map((a) => `kms:${a}`);
+/** @type {Record<string, string>} */
+const ways = { AssumeRole: 'assuming a role', PutKeyPolicy: 'changing the key policy', CreateGrant: 'creating a grant', IAM: 'changing IAM' };
 
-/** @param {Metadata} key */
-export const usesOf = (key) => (actions[key.KeyUsage] ?? []).filter((a) => a !== 'GenerateDataKey' || key.KeySpec === 'SYMMETRIC_DEFAULT').map((a) => `kms:${a}`);
+/** @param {NonNullable<Row['Indirect']>[number]} way */
+const indirect = (way) => [`By ${ways[way.Kind] ?? way.Kind}`, (way.Via ?? []).filter((arn) => !/:key\//.test(arn)).map((arn, i) => [i ? ' → ' : ': ', principalLink(arn)]),
+  way.Answer === 'OnlyIf' && [', only if ', own(conditionsOf(way))], way.Answer === 'Unknown' && ', perhaps'];
+
+/** @param {Row} row */
+const why = ({ Principal, Access = [], Indirect = [] }) => show(`What ${Principal.Name || Principal.Type} may do`,
+  Access.map((a) => h('div', { class: 'stack' }, h('p', null, answerBadge(a.Answer), ' ', actionNames(a.Actions)), h('p', { class: 'quiet' }, own(a.Text)), statements(a))),
+  Indirect.map((way) => h('div', { class: 'stack' }, h('p', null, indirect(way)), h('p', { class: 'quiet' }, own(way.Text)), statements(way))));
 
 /**
- * What a principal may do with a key under a policy.
  * @param {Metadata} key
- * @param {Principal} principal
- * @param {string} policy
- * @returns {Promise<Result[]>}
+ * @param {boolean} IncludeNoAccess
  */
-async function simulate(key, principal, policy) {
-  const out = await iam('SimulatePrincipalPolicy', {
-    PolicySourceArn: principal.arn, ActionNames: [...usesOf(key), ...management], ResourceArns: [key.Arn], ResourcePolicy: policy,
-  });
-  return list(out.EvaluationResults);
+async function matrix(key, IncludeNoAccess) {
+  const { first, items, more } = await analyse('GetKeyAccess', { KeyId: key.KeyId, IncludeNoAccess });
+  const shown = Object.entries(columns).filter(([action]) => first.Actions.includes(action));
+  /** @param {Row} row */
+  const cells = (row) => [
+    [principalName(row.Principal), row.Principal.Type !== 'Root' && h('small', null, row.Principal.External ? ' outside this account' : ` ${row.Principal.Type.toLowerCase()}`)],
+    ...shown.map(([action]) => {
+      const verdict = row.Access?.find((a) => a.Actions.includes(action));
+      if (!verdict || verdict.Answer === 'No') return h('span', { class: 'quiet' }, 'No');
+      return [answerBadge(verdict.Answer), verdict.Answer === 'OnlyIf' && h('div', { class: 'fine' }, own(conditionsOf(verdict)))];
+    }),
+    [(row.Indirect ?? []).map((way) => h('div', { class: 'fine' }, indirect(way))), row.MoreIndirect && h('div', { class: 'fine' }, 'and more')],
+    button('Why?', () => why(row), { kind: 'link', label: `Why ${row.Principal.Name || row.Principal.Type} may or may not` })];
+  return [warnings(first.Warnings), table('Who can do what with this key', ['Who', ...shown.map(([, text]) => text), 'Indirectly', ''], items.map(cells), 'Nobody can use this key.'),
+    more && notice(`The first ${items.length} are shown.`),
+    h('details', null, h('summary', null, 'What this assumes'), h('ul', null, (first.Assumptions ?? []).map((/** @type {string} */ text) => h('li', null, own(text)))))];
 }
-
-/**
- * Calls a function for each of many items, a few at a time.
- * @template T, R
- * @param {T[]} items
- * @param {(item: T) => Promise<R>} act
- * @returns {Promise<R[]>}
- */
-async function forAll(items, act) {
-  /** @type {R[]} */
-  const results = new Array(items.length);
-  let next = 0;
-  await Promise.all(Array.from({ length: 6 }, async () => {
-    for (let i = next++; i < items.length; i = next++) results[i] = await act(items[i]);
-  }));
-  return results;
-}
-
-/** @param {Result[]} results */
-const allowed = (results) => results.filter((r) => r.EvalDecision === 'allowed').map((r) => r.EvalActionName.replace('kms:', ''));
-
-/**
- * Who would gain and lose which permissions by another policy.
- * @param {Metadata} key
- * @param {Principal[]} all
- * @param {string} before
- * @param {string} after
- */
-export async function changes(key, all, before, after) {
-  const compared = await forAll(all, async (p) => {
-    const [old, next] = (await Promise.all([simulate(key, p, before), simulate(key, p, after)])).map(allowed);
-    return { name: p.name, gains: next.filter((a) => !old.includes(a)), loses: old.filter((a) => !next.includes(a)) };
-  });
-  return compared.filter((c) => c.gains.length || c.loses.length);
-}
-
-/**
- * @param {Principal} principal
- * @param {Result[]} results
- */
-function why(principal, results) {
-  show(`Why ${principal.name} may or may not`, results.map((r) => {
-    const statements = list(r.MatchedStatements);
-    return h('details', { open: r === results[0] }, h('summary', null, decision(r)),
-      statements.length ? h('ul', null, statements.map((s) => h('li', null, badge(s.Effect === 'Deny' ? 'Deny' : 'Allow', s.Effect === 'Deny' ? 'bad' : 'good'), ' ',
-        s.Sid ? ['“', own(s.Sid), '” in '] : 'A statement in ', own(sourceOf(s)))))
-        : h('p', null, 'No statement of the key policy, and none of a policy of this principal, allows it.'),
-      statements.length > 0 && r.EvalDecision === 'implicitDeny' && h('p', null, 'That is not enough: ', lacking(principal, statements)),
-      h('ol', { class: 'steps' }, list(r.EvalSteps).map((s) => h('li', null, own(s.Question), ' ', h('strong', null, s.Holds === 'true' ? 'Yes' : 'No')))));
-  }));
-}
-
-/**
- * What is missing, although some statements allow the use.
- * @param {Principal} principal
- * @param {any[]} statements
- */
-function lacking({ name }, statements) {
-  const inKeyPolicy = statements.filter((s) => sourceOf(s) === 'the key policy').length;
-  if (inKeyPolicy === statements.length) return ['the policies of ', own(name), ' would have to allow it too.'];
-  if (inKeyPolicy === 0) return 'the key policy would have to allow it too.';
-  return ['something that limits ', own(name), ' does not allow it, such as a permissions boundary.'];
-}
-
-/** @param {any} statement */
-const sourceOf = (statement) => (statement.SourcePolicyId === 'resource-based policy' || statement.SourcePolicyType === 'Resource Policy' ? 'the key policy' : `the policy ${statement.SourcePolicyId}`);
-
-/** @param {Result} r */
-const decision = (r) => badge(`${r.EvalActionName.replace('kms:', '')}${r.EvalDecision === 'allowed' ? '' : r.EvalDecision === 'explicitDeny' ? ': denied' : ': no'}`,
-  r.EvalDecision === 'allowed' ? 'good' : r.EvalDecision === 'explicitDeny' ? 'bad' : '');
 
 /**
  * The page about who can use a key.
  * @param {Metadata} key
  */
-export const access = (key) => later(async () => {
-  const { Policy } = await kms('GetKeyPolicy', { KeyId: key.KeyId });
-  const { items, more } = await principals();
+export function access(key) {
   const place = h('div');
-  const only = h('input', { type: 'checkbox', onchange: () => render() });
-  const found = await forAll(items, async (p) => ({ p, results: await simulate(key, p, Policy).catch((error) => /** @type {unknown} */ (error)) }));
-  function render() {
-    const rows = found.filter(({ results }) => only.checked || !Array.isArray(results) || allowed(results).length > 0);
-    fill(place, table('Who can do what with this key', ['Who', 'Use', 'Administer', ''], rows.map(({ p, results }) => {
-      if (!Array.isArray(results)) return [own(p.name), alert(results), '', ''];
-      const uses = usesOf(key);
-      /** @param {boolean} use */
-      const part = (use) => h('span', { class: 'badges' }, results.filter((r) => uses.includes(r.EvalActionName) === use && (only.checked || r.EvalDecision === 'allowed')).map(decision));
-      return [h('span', null, own(p.name), h('small', null, ` ${p.kind}`)), part(true), part(false), button('Why?', () => why(p, results), { label: `Why ${p.name} may or may not` })];
-    }), 'No user and no role of this account can use this key.'));
-  }
-  render();
-  return card('Who can use this key', h('p', { class: 'quiet' }, 'How the service would decide a call now, from the key policy and the policies of each user and role. The account’s root user can do what the key policy allows the account; grants are on their own page.'),
-    h('label', { class: 'tick' }, only, h('span', null, 'Show also who cannot, and what')), place, more && notice(`The first ${items.length} users and roles were checked.`));
-});
+  const load = () => fill(place, later(() => optional(matrix(key, all.checked), 'kms:GetKeyPolicy, kms:ListGrants and iam:GetAccountAuthorizationDetails')));
+  const all = h('input', { type: 'checkbox', onchange: load });
+  load();
+  return card('', h('div', { class: 'above' }, h('h2', null, 'Who can use this key'), h('div', { class: 'actions' },
+    h('label', { class: 'tick' }, all, h('span', null, 'Also show who cannot')), button('Give access', () => giveAccess(key), { kind: 'primary' }))), place);
+}
+
+/**
+ * Asks who gets which access, shows the difference, and saves the key policy.
+ * @param {Metadata} key
+ * @param {string} [who] an ARN to propose
+ * @param {string} [action] that the proposed level has to allow
+ */
+export async function giveAccess(key, who = '', action = '') {
+  const { KeyId } = key;
+  if (draftOf(KeyId)) throw new Error('The policy of this key has unsaved changes. Save or discard them first.');
+  const [{ Policy }, alias, { items }] = await Promise.all([kms('GetKeyPolicy', { KeyId }), aliasOf(KeyId), principals().catch(() => ({ items: [] }))]);
+  const levels = levelsOf(key);
+  const proposed = levels.find((l) => l.actions.some((a) => (a.endsWith('*') ? action.startsWith(a.slice(0, -1)) : a === action))) ?? levels[0];
+  const person = h('input', {
+    required: true, list: 'people', autocomplete: 'off', spellcheck: 'false', value: items.filter((p) => p.name === items.find((q) => q.arn === who)?.name).length === 1 ? who.replace(/^.*\//, '') : who,
+  });
+  const choice = h('fieldset', { class: 'kinds levels' }, h('legend', null, 'Level'), levels.map((l, i) => h('label', { class: 'kind' },
+    h('input', { type: 'radio', name: 'level', value: i, checked: l === proposed }), h('span', null, h('strong', null, l.name), h('small', null, l.about)))));
+  const effect = h('div', { 'aria-live': 'polite' });
+  /** The new policy; "" while the field names nobody, or several. */
+  const next = () => {
+    const typed = person.value.trim();
+    const named = items.filter((p) => p.name === typed);
+    const arn = typed.startsWith('arn:') ? typed : named.length === 1 && named[0].arn;
+    return arn ? withAccess(Policy, arn, levels[Number(/** @type {HTMLInputElement} */ (choice.querySelector(':checked')).value)]) : '';
+  };
+  const preview = () => fill(effect, next()
+    ? later(async () => [h('h3', null, 'When you save'), await optional(difference(KeyId, next()), 'kms:ListGrants and iam:GetAccountAuthorizationDetails')])
+    : h('p', { class: 'quiet' }, 'Choose somebody to see the difference.'));
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let waiting;
+  person.addEventListener('input', () => { clearTimeout(waiting); fill(effect); waiting = setTimeout(preview, 250); });
+  choice.addEventListener('change', preview);
+  preview();
+  const saved = await ask({
+    title: `Give access to ${alias || KeyId}`, act: 'Save', wide: true,
+    body: [field('User or role', person, `A name in account ${current()?.account}, or an ARN`),
+      h('datalist', { id: 'people' }, items.map((p) => h('option', { value: p.name }, p.kind))), choice, effect],
+    async submit() {
+      if (!next()) throw new Error(`“${person.value}” is not the name of exactly one user or role. Choose from the list, or give an ARN.`);
+      if ((await kms('GetKeyPolicy', { KeyId })).Policy !== Policy) throw new Error('Somebody has changed the key policy meanwhile. Cancel and start again.');
+      await kms('PutKeyPolicy', { KeyId, Policy: next(), PolicyName: 'default' });
+    },
+  });
+  if (!saved) return;
+  say('The key policy is saved.');
+  refresh();
+}

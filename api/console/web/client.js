@@ -37,7 +37,7 @@ export class ServiceError extends Error {
  * @property {string} account
  */
 
-/** @type {{region: string, partition: string, version: string, tokens: boolean, signIns: import('./oidc.js').SignIn[]}} */
+/** @type {{region: string, partition: string, version: string, tokens: boolean, signIns: import('./oidc.js').SignIn[], keySpecs?: Record<string, string[]>, socket?: string}} */
 export let node = { region: '', partition: 'aws', version: '', tokens: false, signIns: [] };
 
 /** @type {Session | null} */
@@ -143,12 +143,13 @@ export async function kms(operation, input = {}) {
 }
 
 /**
- * Finds events of the caller's account, as CloudTrail does.
+ * Reads the audit log or the usage of the caller's account.
+ * @param {string} target
  * @param {object} input
  * @returns {Promise<any>}
  */
-export async function lookupEvents(input) {
-  const headers = { 'content-type': 'application/x-amz-json-1.1', 'x-amz-target': 'com.amazonaws.cloudtrail.v20131101.CloudTrail_20131101.LookupEvents' };
+export async function audit(target, input) {
+  const headers = { 'content-type': 'application/x-amz-json-1.1', 'x-amz-target': target };
   return json(await send(signedIn().signer, 'cloudtrail', 'POST', '/', headers, JSON.stringify(input)));
 }
 

@@ -1,6 +1,6 @@
 // Creating a key.
 
-import { current, kms } from './client.js';
+import { current, kms, node } from './client.js';
 import { fill, h } from './dom.js';
 import { chosenIn, otherAccounts, pick, policyFor } from './policy.js';
 import { pickRegions, regionsIn, replicate } from './regions.js';
@@ -8,7 +8,7 @@ import { keyStores } from './stores.js';
 import { alert, card, field, head, later, say, tick } from './ui.js';
 
 /** @type {Array<[string, string, string, string[]]>} usage, title, what for, specs */
-const kinds = [
+const allKinds = [
   ['ENCRYPT_DECRYPT', 'Encrypt data', 'One secret key that never leaves the HSM. Right for almost everything: files, databases, disks, secrets.', ['SYMMETRIC_DEFAULT']],
   ['SIGN_VERIFY', 'Sign', 'Signatures that anybody can verify with the public key.', ['ECC_NIST_P256', 'ECC_NIST_P384', 'ECC_NIST_P521', 'ECC_NIST_EDWARDS25519', 'ECC_SECG_P256K1', 'RSA_2048', 'RSA_3072', 'RSA_4096', 'ML_DSA_44', 'ML_DSA_65', 'ML_DSA_87']],
   ['GENERATE_VERIFY_MAC', 'Authenticate', 'Codes (HMAC) that only the holder of the key can make and verify.', ['HMAC_256', 'HMAC_224', 'HMAC_384', 'HMAC_512']],
@@ -36,6 +36,8 @@ const choice = (name, legend, options, chosen) => h('fieldset', { class: 'kinds'
 
 /** @type {import('./main.js').Page} */
 export function create(_, query) {
+  const kinds = allKinds.map(([usage, title, about, specs]) => /** @type {typeof allKinds[number]} */ (
+    [usage, title, about, specs.filter((s) => !node.keySpecs || node.keySpecs[usage.split(':')[0]]?.includes(s))])).filter(([, , , specs]) => specs.length);
   const problem = h('div');
   const spec = h('select', { name: 'spec' });
   const submit = h('button', { type: 'submit', class: 'primary' }, 'Create key');

@@ -2,10 +2,28 @@
 
 import { kms } from './client.js';
 import { fill, h } from './dom.js';
-import { day } from './format.js';
+import { number, relative, time } from './format.js';
+import { keyLink } from './names.js';
 import { alert, ask, field, later, tick } from './ui.js';
+import { callBy, usage } from './usage.js';
 
 /** @typedef {import('./dom.js').Child} Child */
+
+/**
+ * When a key was last used, and by whom if the user may see that.
+ * @param {string} KeyId
+ * @returns {Promise<Child>}
+ */
+export async function lastUse(KeyId) {
+  const [u, counted] = await Promise.all([kms('GetKeyLastUsage', { KeyId }), usage({ KeyId }).catch(() => null)]);
+  const [recorded, latest] = [u.KeyLastUsage?.Timestamp ?? 0, counted?.LastUse];
+  const silent = counted?.Gaps?.some((g) => g.Reason === 'Unreachable');
+  return h('span', null, latest && latest.Time + 1 >= recorded ? callBy(latest)
+    : recorded ? [relative(recorded), ` (${u.KeyLastUsage.Operation}, `, time(recorded), '), perhaps later; the caller is not known']
+      : ['none since ', time(u.TrackingStartDate)],
+  silent && '. A node is unreachable and may know of a later use',
+  u.SecretCount > 0 && h('strong', null, `. It holds ${number(u.SecretCount)} secret${u.SecretCount === 1 ? '' : 's'}, which a deletion erases`));
+}
 
 /**
  * Asks before keys are scheduled for deletion, with their last use.
@@ -18,11 +36,9 @@ export function scheduleDeletion(ids, what, act, more) {
   const after = h('strong', null, '30 days');
   const days = h('input', { name: 'days', type: 'number', min: '7', max: '30', value: '30', required: true, oninput: () => fill(after, `${days.value} days`) });
   const uses = later(async () => {
-    const some = await Promise.all(ids.slice(0, 10).map((KeyId) => kms('GetKeyLastUsage', { KeyId }).catch((error) => ({ KeyId, error }))));
-    return h('ul', { class: 'uses' }, some.map((u) => h('li', null, h('code', null, u.KeyId), ' ',
-      u.error ? alert(u.error) : u.KeyLastUsage?.Timestamp ? h('strong', null, 'last used ', day(u.KeyLastUsage.Timestamp), ` to ${u.KeyLastUsage.Operation}`)
-        : ['not used since ', day(u.TrackingStartDate)],
-      u.SecretCount > 0 && h('strong', null, `; its secrets (${u.SecretCount}) are erased with it`))), ids.length > 10 && h('li', null, `and ${ids.length - 10} more`));
+    const some = await Promise.all(ids.slice(0, 10).map((id) => lastUse(id).catch(alert)));
+    return h('ul', { class: 'uses' }, some.map((use, i) => h('li', null, ids.length > 1 && [keyLink(ids[i]), '. '], h('strong', null, 'Last use: '), use)),
+      ids.length > 10 && h('li', null, `${ids.length - 10} more keys were not checked`));
   });
   return ask({
     title: `Schedule the deletion of ${what}?`, act: 'Schedule deletion', danger: true,

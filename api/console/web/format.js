@@ -39,7 +39,7 @@ export function relative(at) {
   for (const [unit, length] of units) {
     if (Math.abs(distance) >= length) return away.format(Math.round(distance / length), unit);
   }
-  return 'just now';
+  return Math.abs(distance) < 5000 ? 'just now' : away.format(Math.round(distance / 1000), 'second');
 }
 
 /**
@@ -85,7 +85,7 @@ export const aliasName = (name) => name.replace(/^alias\//, '');
 const words = {
   ENCRYPT_DECRYPT: 'Encrypt and decrypt', SIGN_VERIFY: 'Sign and verify', GENERATE_VERIFY_MAC: 'Generate and verify MAC', KEY_AGREEMENT: 'Key agreement',
   SYMMETRIC_DEFAULT: 'Symmetric (AES-256)', PendingDeletion: 'Pending deletion', PendingImport: 'Pending import', PendingReplicaDeletion: 'Pending replica deletion',
-  AWS_KMS: 'Made in the HSM', EXTERNAL: 'Imported', EXTERNAL_KEY_STORE: 'External key store', AWS_CLOUDHSM: 'HSM key store',
+  ENCAPSULATE_DECAPSULATE: 'Encapsulate and decapsulate', AWS_KMS: 'Made in the HSM', EXTERNAL: 'Imported', EXTERNAL_KEY_STORE: 'External key store', AWS_CLOUDHSM: 'HSM key store',
 };
 
 /**

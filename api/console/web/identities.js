@@ -2,9 +2,11 @@
 
 import { current, iam, node, pages } from './client.js';
 import { h, own } from './dom.js';
+import { events } from './events.js';
 import { millis, relative, time } from './format.js';
 import { list } from './xml.js';
-import { ask, badge, button, card, copyable, facts, field, head, later, mood, notice, refresh, say, select, show, table, tabs } from './ui.js';
+import { ask, badge, button, card, copyable, facts, field, head, later, mood, notice, optional, refresh, say, select, show, table, tabs } from './ui.js';
+import { logAddress } from './usage.js';
 
 /** @typedef {{plural: string, title: string, name: string, about: string}} Kind */
 
@@ -30,7 +32,7 @@ const all = (action, member, input = {}) => pages(async (Marker) => {
 export function identities([kind = 'user', name]) {
   const k = Object.hasOwn(kinds, kind) ? kind : 'user';
   if (name && k !== 'policy') return detail(k, name);
-  return h('div', null, head('People and roles', kinds[k].about, button(`Create a ${kinds[k].name.toLowerCase()}`, () => make(k), { kind: 'primary' })),
+  return h('div', null, head('Identities', kinds[k].about, button(`Create a ${kinds[k].name.toLowerCase()}`, () => make(k), { kind: 'primary' })),
     tabs('Kinds', Object.entries(kinds).map(([to, { title }]) => [`#/identities/${to}`, title]), `#/identities/${k}`), later(() => overview(k)));
 }
 
@@ -48,7 +50,7 @@ async function overview(kind) {
 /** @param {any} p */
 async function policy(p) {
   const { PolicyVersion } = await iam('GetPolicyVersion', { PolicyArn: p.Arn, VersionId: p.DefaultVersionId });
-  show(p.PolicyName, copyable(p.Arn, 'the ARN'), h('pre', null, pretty(PolicyVersion.Document)));
+  show(p.PolicyName, copyable(p.Arn, 'the ARN'), h('pre', { tabindex: '0' }, pretty(PolicyVersion.Document)));
 }
 
 /** @param {string} document as IAM writes it */
@@ -92,11 +94,28 @@ function detail(kind, id) {
     }) && location.assign(`#/identities/${kind}`);
   }, { kind: 'danger-text' })), later(async () => {
     const found = (await iam(`Get${name}`, who))[name];
-    return h('div', { class: 'cards' }, card('About', facts([['ARN', copyable(found.Arn, 'the ARN')], ['Created', time(found.CreateDate)],
+    return [h('div', { class: 'cards' }, card('About', facts([['ARN', copyable(found.Arn, 'the ARN')], ['Created', time(found.CreateDate)],
       kind === 'role' && ['Last use', found.RoleLastUsed?.LastUsedDate ? relative(found.RoleLastUsed.LastUsedDate) : 'never in this region']]),
-      kind === 'role' && h('details', null, h('summary', null, 'Who may assume it'), h('pre', null, pretty(found.AssumeRolePolicyDocument)))),
-    policies(name, who), kind === 'user' && accessKeys(who), kind === 'user' && groups(who), kind === 'group' && members(who));
+      kind === 'role' && h('details', null, h('summary', null, 'Who may assume it'), h('pre', { tabindex: '0' }, pretty(found.AssumeRolePolicyDocument)))),
+    policies(name, who), kind === 'user' && accessKeys(who), kind === 'user' && groups(who), kind === 'group' && members(who)),
+    kind !== 'group' && card('Recent activity', h('a', { href: logAddress({ user: found.Arn }) }, 'Search it in the audit log'), events({ user: found.Arn }, 10))];
   }));
+}
+
+/** @param {{PolicyName: string, PolicyArn: string}} p an attached policy */
+const managed = ({ PolicyName, PolicyArn }) => button(own(PolicyName), async () => policy((await iam('GetPolicy', { PolicyArn })).Policy), { kind: 'link' });
+
+/**
+ * Rows for the policies that a user has through groups.
+ * @param {Record<string, string>} who
+ */
+async function ofGroups(who) {
+  const { items } = await all('ListGroupsForUser', 'Groups', who);
+  return (await Promise.all(items.map(async ({ GroupName }) => {
+    const [attached, inline] = await Promise.all([all('ListAttachedGroupPolicies', 'AttachedPolicies', { GroupName }), all('ListGroupPolicies', 'PolicyNames', { GroupName })]);
+    return [...attached.items.map(managed), ...inline.items.map((name) => button(own(name), () => edit('Group', { GroupName }, name), { kind: 'link' }))]
+      .map((link) => [link, ['Of the group ', h('a', { href: `#/identities/group/${encodeURIComponent(GroupName)}` }, own(GroupName))], '']);
+  }))).flat();
 }
 
 /**
@@ -105,14 +124,15 @@ function detail(kind, id) {
  */
 const policies = (name, who) => card('Policies', later(async () => {
   const [attached, inline] = await Promise.all([all(`ListAttached${name}Policies`, 'AttachedPolicies', who), all(`List${name}Policies`, 'PolicyNames', who)]);
-  const rows = [...attached.items.map((p) => [own(p.PolicyName), 'Shared', button('Detach', async () => { await iam(`Detach${name}Policy`, { ...who, PolicyArn: p.PolicyArn }); refresh(); }, { kind: 'danger-text', label: `Detach ${p.PolicyName}` })]),
-    ...inline.items.map((/** @type {string} */ PolicyName) => [button(own(PolicyName), () => edit(name, who, PolicyName), { kind: 'link' }), 'Its own',
-      button('Delete', async () => { await iam(`Delete${name}Policy`, { ...who, PolicyName }); refresh(); }, { kind: 'danger-text', label: `Delete ${PolicyName}` })])];
+  const inherited = name === 'User' ? await ofGroups(who).catch((error) => (error.denied ? [['Hidden from you', 'Policies of groups', '']] : Promise.reject(error))) : [];
+  const rows = [...attached.items.map((p) => [managed(p), 'Managed policy', button('Detach', async () => { await iam(`Detach${name}Policy`, { ...who, PolicyArn: p.PolicyArn }); refresh(); }, { kind: 'danger-text', label: `Detach ${p.PolicyName}` })]),
+    ...inline.items.map((/** @type {string} */ PolicyName) => [button(own(PolicyName), () => edit(name, who, PolicyName), { kind: 'link' }), 'Inline policy',
+      button('Delete', async () => { await iam(`Delete${name}Policy`, { ...who, PolicyName }); refresh(); }, { kind: 'danger-text', label: `Delete ${PolicyName}` })]), ...inherited];
   return [table('Policies', ['Policy', 'Kind', ''], rows, 'No policies: only key policies and grants that name it give it permissions.'), h('div', { class: 'actions' },
     button('Attach a policy', async () => {
       const { items } = await all('ListPolicies', 'Policies', { Scope: 'All' });
       await ask({ title: 'Attach a policy', act: 'Attach', body: field('Policy', select('arn', items.map((p) => [p.Arn, p.PolicyName]))), submit: (form) => iam(`Attach${name}Policy`, { ...who, PolicyArn: form.get('arn') }) }) && refresh();
-    }), button('Write one', () => edit(name, who, '')))];
+    }), button('Add an inline policy', () => edit(name, who, '')))];
 }));
 
 /**
@@ -123,7 +143,7 @@ const policies = (name, who) => card('Policies', later(async () => {
 async function edit(name, who, PolicyName) {
   const text = PolicyName ? pretty((await iam(`Get${name}Policy`, { ...who, PolicyName })).PolicyDocument) : example();
   await ask({
-    title: PolicyName || 'Write a policy', act: 'Save', wide: true, body: [field('Name', h('input', { name: 'name', required: true, value: PolicyName, readonly: Boolean(PolicyName), pattern: '[\\w+=,.@\\-]+' })), documentField(text)],
+    title: PolicyName || 'Add an inline policy', act: 'Save', wide: true, body: [field('Name', h('input', { name: 'name', required: true, value: PolicyName, readonly: Boolean(PolicyName), pattern: '[\\w+=,.@\\-]+' })), documentField(text)],
     submit: (form) => iam(`Put${name}Policy`, { ...who, PolicyName: form.get('name'), PolicyDocument: form.get('document') }),
   }) && (say('The policy is in force.'), refresh());
 }
@@ -134,9 +154,10 @@ const old = 90 * 86_400_000;
 /** @param {Record<string, string>} who */
 const accessKeys = (who) => card('Access keys', later(async () => {
   const { items } = await all('ListAccessKeys', 'AccessKeyMetadata', who);
-  const uses = await Promise.all(items.map(({ AccessKeyId }) => iam('GetAccessKeyLastUsed', { AccessKeyId }).then((out) => out.AccessKeyLastUsed?.LastUsedDate, () => undefined)));
-  return [table('Access keys', ['Access key ID', 'Status', 'Made', 'Last use', ''], items.map((k, i) => [h('code', null, k.AccessKeyId), badge(k.Status, mood(k.Status)),
-    h('span', null, relative(k.CreateDate), Date.now() - millis(k.CreateDate) > old && [' ', badge('replace it', 'warn')]), uses[i] ? relative(uses[i]) : 'never', h('span', { class: 'actions' },
+  const uses = await Promise.all(items.map(({ AccessKeyId }) => iam('GetAccessKeyLastUsed', { AccessKeyId })
+    .then(({ AccessKeyLastUsed: used }) => (used?.LastUsedDate ? relative(used.LastUsedDate) : 'never'))).map((use) => optional(use, 'iam:GetAccessKeyLastUsed')));
+  return [table('Access keys', ['Access key ID', 'Status', 'Created', 'Last use', ''], items.map((k, i) => [h('code', null, k.AccessKeyId), badge(k.Status, mood(k.Status)),
+    h('span', null, relative(k.CreateDate), Date.now() - millis(k.CreateDate) > old && [' ', badge('replace it', 'warn')]), uses[i], h('span', { class: 'actions' },
       button(k.Status === 'Active' ? 'Deactivate' : 'Activate', async () => { await iam('UpdateAccessKey', { ...who, AccessKeyId: k.AccessKeyId, Status: k.Status === 'Active' ? 'Inactive' : 'Active' }); refresh(); }),
       button('Delete', async () => {
         await ask({ title: 'Delete this access key?', act: 'Delete', danger: true, body: h('p', null, 'Programs that sign with it are refused at once.'), submit: () => iam('DeleteAccessKey', { ...who, AccessKeyId: k.AccessKeyId }) }) && refresh();

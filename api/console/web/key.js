@@ -4,13 +4,16 @@ import { kms, pages } from './client.js';
 import { fill, h, own } from './dom.js';
 import { access } from './access.js';
 import { aliasName, number, relative, time, word } from './format.js';
-import { scheduleDeletion } from './deletion.js';
+import { lastUse, scheduleDeletion } from './deletion.js';
+import { download } from './download.js';
 import { editor } from './editor.js';
+import { events } from './events.js';
 import { material, missing } from './material.js';
 import { pick } from './policy.js';
 import { regions } from './regions.js';
-import { timeline, users } from './trail.js';
-import { ask, badge, button, card, copyable, facts, field, head, later, mood, notice, refresh, say, table, tabs, tick } from './ui.js';
+import { canTry, commands, tryIt } from './tryit.js';
+import { ask, badge, button, card, copyable, facts, field, head, later, mood, notice, optional, refresh, say, table, tabs, tick } from './ui.js';
+import { callBy, logAddress, usage, usageCards } from './usage.js';
 
 /**
  * @typedef {object} Metadata
@@ -68,11 +71,12 @@ const aliasesOf = (KeyId) => pages(async (Marker) => {
   return { items: out.Aliases, next: out.NextMarker };
 }, 1000).then(({ items }) => /** @type {Array<{AliasName: string, LastUpdatedDate: number}>} */ (items));
 
-/** @type {Record<string, {text: string, when?: (key: Metadata) => boolean, view: (key: Metadata) => Node}>} */
+/** @type {Record<string, {text: string, when?: (key: Metadata) => boolean, view: (key: Metadata, alias: string) => Node}>} */
 const parts = {
   '': { text: 'Overview', view: overview },
-  access: { text: 'Who can use it', view: access },
+  access: { text: 'Access', view: access },
   policy: { text: 'Key policy', view: editor },
+  try: { text: 'Try it', when: canTry, view: tryIt },
   grants: { text: 'Grants', view: grants },
   aliases: { text: 'Aliases', view: aliases },
   tags: { text: 'Tags', view: tags },
@@ -80,23 +84,23 @@ const parts = {
   material: { text: 'Key material', when: (k) => k.Origin === 'EXTERNAL', view: material },
   public: { text: 'Public key', when: (k) => !/^(SYMMETRIC|HMAC)/.test(k.KeySpec), view: publicKey },
   regions: { text: 'Regions', when: (k) => k.MultiRegion, view: regions },
-  activity: { text: 'Activity', view: (k) => h('div', { class: 'later' }, users(k.KeyId), card('What happened with this key', timeline({ key: k.KeyId }))) },
+  activity: { text: 'Activity', view: (k) => card('Recent calls', h('a', { href: logAddress({ key: k.KeyId }) }, 'Search them in the audit log'), events({ key: k.KeyId })) },
 };
 
 /** @type {import('./main.js').Page} */
 export const key = ([id, part = '']) => later(async () => {
-  const [{ KeyMetadata }, names] = await Promise.all([kms('DescribeKey', { KeyId: id }), aliasesOf(id).catch(() => [])]);
+  const [{ KeyMetadata }, names] = await Promise.all([kms('DescribeKey', { KeyId: id }), aliasesOf(id).catch(() => null)]);
   /** @type {Metadata} */
   const k = KeyMetadata;
-  const name = names[0] ? aliasName(names[0].AliasName) : '';
+  const name = names?.[0] ? aliasName(names[0].AliasName) : '';
   const entries = Object.entries(parts).filter(([, p]) => !p.when || p.when(k));
   const here = Object.hasOwn(parts, part) ? part : '';
   /** @param {string} to */
   const address = (to) => `#/key/${k.KeyId}${to && `/${to}`}`;
   return [h('a', { class: 'back', href: '#/keys' }, '‹ Keys'),
-    head(name ? own(name) : 'Key without an alias', [badge(word(k.KeyState), mood(k.KeyState)), ' ', copyable(k.KeyId, 'the key ID')], actions(k, name || k.KeyId)),
-    k.DeletionDate && h('div', { class: 'notice bad' }, 'This key is deleted ', relative(k.DeletionDate), ', on ', time(k.DeletionDate), '. What it has encrypted can never be read after that.'),
-    tabs('Parts of the key', entries.map(([to, p]) => [address(to), p.text]), address(here)), parts[here].view(k)];
+    head(name ? own(name) : names ? 'Key without an alias' : `Key ${k.KeyId.slice(0, 8)}`, [badge(word(k.KeyState), mood(k.KeyState)), ' ', copyable(k.KeyId, 'the key ID'), !names && ' Its aliases are hidden from you.'], actions(k, name || k.KeyId)),
+    k.DeletionDate && h('div', { class: 'notice bad' }, 'This key will be deleted ', relative(k.DeletionDate), ', on ', time(k.DeletionDate), '. What it has encrypted can never be read after that.', stillCalled(k)),
+    tabs('Parts of the key', entries.map(([to, p]) => [address(to), p.text]), address(here)), parts[here].view(k, name)];
 });
 
 /**
@@ -119,25 +123,48 @@ function actions({ KeyId, KeyState, KeySpec }, name) {
     !/^(SYMMETRIC|HMAC)/.test(KeySpec) && h('p', null, 'Copies of the public key elsewhere keep working, but nobody will be able to decrypt what they encrypt.')), { kind: 'danger-text' })];
 }
 
-/** @param {Metadata} k */
-function overview(k) {
+/**
+ * Who has tried a key since it stopped working.
+ * @param {Metadata} k
+ */
+function stillCalled({ KeyId }) {
+  const place = h('div');
+  usage({ KeyId }).then(({ LastFailure: last }) => last?.ErrorCode === 'KMSInvalidStateException' && fill(place, h('strong', null, 'It is still called: '), callBy(last)),
+    () => {}); // the card Calls says what is wrong
+  return place;
+}
+
+/**
+ * A fact that takes a call and a permission of its own.
+ * @param {string} operation
+ * @param {Metadata} k
+ * @param {(answer: any) => import('./dom.js').Child} view
+ */
+const asked = (operation, { KeyId }, view) => later(() => optional(kms(operation, { KeyId }).then(view), `kms:${operation}`));
+
+/**
+ * @param {Metadata} k
+ * @param {string} alias
+ */
+function overview(k, alias) {
   const algorithms = k.EncryptionAlgorithms ?? k.SigningAlgorithms ?? k.MacAlgorithms ?? k.KeyAgreementAlgorithms ?? k.EncapsulationAlgorithms ?? [];
-  return h('div', { class: 'cards' }, card('About', h('div', { class: 'description' }, k.Description ? own(k.Description) : h('span', { class: 'quiet' }, 'No description')),
+  const { chart, what, who } = usageCards(k.KeyId);
+  const set = k.MultiRegionConfiguration;
+  return h('div', { class: 'split wide' }, h('div', { class: 'stack' }, chart, h('div', { class: 'cards small' }, who, what), commands(k, alias ? `alias/${alias}` : k.KeyId)),
+    card('About', h('div', { class: 'description' }, k.Description ? own(k.Description) : h('span', { class: 'quiet' }, 'No description')),
     button('Edit description', async () => {
       await ask({
         title: 'Description', act: 'Save', body: field('Description', h('textarea', { name: 'text', rows: '5', maxlength: '8192', value: k.Description }), 'It appears in the audit log: do not put secrets here.'),
         submit: (form) => kms('UpdateKeyDescription', { KeyId: k.KeyId, Description: form.get('text') }),
       }) && refresh();
-    }),
-    facts([['ARN', copyable(k.Arn, 'the ARN')], ['Created', time(k.CreationDate)], ['Last use', later(async () => {
-      const u = await kms('GetKeyLastUsage', { KeyId: k.KeyId });
-      const secrets = u.SecretCount ? `; secrets: ${u.SecretCount}` : '';
-      return u.KeyLastUsage?.Timestamp ? [relative(u.KeyLastUsage.Timestamp), ` (${u.KeyLastUsage.Operation})`, secrets] : ['not since ', time(u.TrackingStartDate), secrets];
-    })]])),
-  card('Cryptography', facts([['Usage', word(k.KeyUsage)], ['Key spec', word(k.KeySpec)], ['Origin', word(k.Origin)],
-    ['Regions', k.MultiRegion ? `Multi-Region ${k.MultiRegionConfiguration?.MultiRegionKeyType.toLowerCase()}` : 'This region alone'],
+    }, { kind: 'link' }),
+    facts([['Last use', later(() => optional(lastUse(k.KeyId), 'kms:GetKeyLastUsage'))], ['Created', time(k.CreationDate)],
+    ['Usage', word(k.KeyUsage)], ['Key spec', word(k.KeySpec)], ['Origin', word(k.Origin)],
+    parts.rotation.when?.(k) && ['Rotation', asked('GetKeyRotationStatus', k, (r) => (r.KeyRotationEnabled ? `Every ${r.RotationPeriodInDays} days${r.NextRotationDate ? `, next ${relative(r.NextRotationDate)}` : ''}` : 'Off'))],
+    ['Tags', asked('ListResourceTags', k, ({ Tags }) => (Tags.length ? h('span', { class: 'badges' }, Tags.map((/** @type {any} */ t) => h('span', { class: 'badge' }, own(t.TagKey), ' = ', own(t.TagValue)))) : 'None'))],
+    ['Regions', set ? [set.PrimaryKey, ...set.ReplicaKeys].map((r, i) => h('div', null, own(r.Region), i === 0 && ' (primary)')) : 'Only this one'],
     k.CustomKeyStoreId !== undefined && ['Key store', h('a', { href: '#/stores' }, k.CustomKeyStoreId)], k.XksKeyConfiguration !== undefined && ['External key', own(k.XksKeyConfiguration.Id)],
-    k.ValidTo !== undefined && ['Material expires', time(k.ValidTo)], ['Algorithms', algorithms.join(', ')]]),
+    k.ValidTo !== undefined && ['Material expires', time(k.ValidTo)], ['Algorithms', algorithms.join(', ')], ['ARN', copyable(k.Arn, 'the ARN')]]),
   k.KeyState === 'PendingImport' && missing(k)));
 }
 
@@ -207,11 +234,8 @@ function publicKey(k) {
   return later(async () => {
     const { PublicKey } = await kms('GetPublicKey', { KeyId: k.KeyId });
     const pem = `-----BEGIN PUBLIC KEY-----\n${PublicKey.match(/.{1,64}/g).join('\n')}\n-----END PUBLIC KEY-----\n`;
-    return card('Public key', h('pre', null, pem), h('div', { class: 'actions' }, button('Copy', async () => { await navigator.clipboard.writeText(pem); say('Copied.'); }), button('Download', () => {
-      const url = URL.createObjectURL(new Blob([pem], { type: 'application/x-pem-file' }));
-      h('a', { href: url, download: `${k.KeyId}.pem` }).click();
-      URL.revokeObjectURL(url);
-    })));
+    return card('Public key', h('pre', { tabindex: '0' }, pem), h('div', { class: 'actions' }, button('Copy', async () => { await navigator.clipboard.writeText(pem); say('Copied.'); }),
+      button('Download', () => download(`${k.KeyId}.pem`, 'application/x-pem-file', pem))));
   });
 }
 

@@ -20,7 +20,7 @@ const filters = [
 ];
 
 /** Filters without a field of their own: they come from links. */
-const linked = ['CustomKeyStoreId'];
+const linked = ['CustomKeyStoreId', 'KeySpec'];
 
 /**
  * The links between the keys and the key stores.
@@ -151,9 +151,9 @@ function row(k) {
   const m = k.KeyMetadata;
   return h('tr', null,
     h('td', { class: 'pick' }, h('input', { type: 'checkbox', value: k.KeyId, 'aria-label': `Choose ${name || k.KeyId}` })),
-    h('td', { class: 'name' }, h('a', { href: `#/key/${k.KeyId}` }, name ? own(name) : h('span', { class: 'quiet' }, 'No alias')),
+    h('td', { class: 'name' }, h('div', null, h('a', { href: `#/key/${k.KeyId}` }, name ? own(name) : h('span', { class: 'quiet' }, 'No alias')),
       k.AliasCount > 1 && h('a', { class: 'quiet', href: `#/key/${k.KeyId}/aliases` }, ` +${k.AliasCount - 1} more`),
-      m ? m.Description && h('div', { class: 'about' }, own(m.Description.slice(0, 200))) : h('div', { class: 'about' }, 'You may not view this key')),
+      m ? m.Description && h('span', { class: 'about' }, own(m.Description.slice(0, 200))) : h('span', { class: 'about' }, 'You may not view this key'))),
     shownColumns().map((column) => cell(column, k)));
 }
 

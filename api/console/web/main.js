@@ -4,11 +4,15 @@ import * as client from './client.js';
 import { fill, h, icon, own } from './dom.js';
 import { coming } from './coming.js';
 import { create } from './create.js';
+import { discard, draftBar, draftsFor } from './drafts.js';
 import { identities } from './identities.js';
 import { key } from './key.js';
 import { keys } from './keys.js';
+import { forgetNames } from './names.js';
 import { leaveFor, returned } from './oidc.js';
+import { overview } from './overview.js';
 import { region } from './region.js';
+import { search } from './search.js';
 import { stores } from './stores.js';
 import { trail } from './trail.js';
 import { alert, field } from './ui.js';
@@ -20,10 +24,11 @@ const idle = 30 * 60_000;
 
 /** @type {Record<string, {title: string, page: Page, icon?: Parameters<typeof icon>[0]}>} */
 const routes = {
+  overview: { title: 'Overview', page: overview, icon: 'home' },
   keys: { title: 'Keys', page: keys, icon: 'key' },
-  coming: { title: 'What is coming', page: coming, icon: 'clock' },
-  identities: { title: 'People and roles', page: identities, icon: 'people' },
-  trail: { title: 'What happened', page: trail, icon: 'list' },
+  coming: { title: 'Upcoming', page: coming, icon: 'clock' },
+  identities: { title: 'Identities', page: identities, icon: 'people' },
+  trail: { title: 'Audit log', page: trail, icon: 'list' },
   region: { title: 'Region', page: region, icon: 'nodes' },
   key: { title: 'Key', page: key },
   create: { title: 'Create a key', page: create },
@@ -38,24 +43,52 @@ function frame() {
   const who = /** @type {client.Session} */ (client.current());
   fill(app, h('a', { class: 'skip', href: '#main', onclick(/** @type {Event} */ event) { event.preventDefault(); focusTitle(); } }, 'Skip to the page'),
     h('header', { class: 'top' },
-      h('a', { class: 'brand', href: '#/keys' }, h('img', { src: 'icon.svg', alt: '', width: 28, height: 28 }), 'Trent'),
+      h('a', { class: 'brand', href: '#/overview' }, h('img', { src: 'icon.svg', alt: '', width: 28, height: 28 }), 'Trent'),
       h('span', { class: 'where' }, client.node.region),
+      h('button', { type: 'button', class: 'find', 'aria-label': 'Search everything', 'aria-keyshortcuts': '/ Control+K', onclick: find }, icon('search'), h('span', null, 'Search'), h('kbd', null, '/')),
       h('span', { class: 'who', title: who.arn }, own(who.arn.replace(/^.*:(?:assumed-role\/)?/, '')), h('small', null, who.account)),
-      h('button', { type: 'button', class: 'plain', 'aria-label': 'Sign out', title: 'Sign out', onclick: () => client.end('You are signed out.') }, icon('out'))),
-    menu, main);
+      h('button', { type: 'button', class: 'plain', 'aria-label': 'Sign out', title: 'Sign out', onclick: async () => await discard() && client.end('You are signed out.') }, icon('out'))),
+    menu, main, draftBar);
+  draftsFor(who.arn);
 }
+
+const find = () => search(Object.entries(routes).filter(([to]) => to !== 'key').map(([to, r]) => ({ to: `#/${to}`, name: r.title, kind: 'page' })));
+
+addEventListener('keydown', (event) => {
+  const typing = event.target instanceof Element && event.target.matches('input, textarea, select');
+  if (!client.current() || !(event.ctrlKey || event.metaKey ? event.key === 'k' : event.key === '/' && !typing)) return;
+  event.preventDefault();
+  find();
+});
 
 function focusTitle() {
-  main.querySelector('h1')?.focus();
+  main.querySelector('h1')?.focus({ preventScroll: true });
 }
 
-let shown = '';
+/** @type {Element | null} */
+let focused = null;
+let focusedAt = '';
+addEventListener('focusin', () => { [focused, focusedAt] = [document.activeElement, location.hash]; });
+
+// When the element with the focus is redrawn, its successor gets the focus, or else the page's title.
+new MutationObserver(() => {
+  if (!focused || focused.isConnected || document.activeElement !== document.body) return;
+  const old = focused;
+  const successor = focusedAt === location.hash && [...main.querySelectorAll('a, button')].find((e) => e.textContent === old.textContent && e.ariaLabel === old.ariaLabel);
+  if (successor instanceof HTMLElement) successor.focus({ preventScroll: true });
+  else focusTitle();
+}).observe(document.body, { childList: true, subtree: true });
+
+let [shown, address] = ['', ''];
 
 function go() {
   if (!client.current()) return;
   const [path, query = ''] = location.hash.replace(/^#\/?/, '').split('?');
   const [name, ...parts] = path.split('/').map(decodeURIComponent);
-  const route = Object.hasOwn(routes, name) ? routes[name] : routes.keys;
+  const route = Object.hasOwn(routes, name) ? routes[name] : routes.overview;
+  document.querySelectorAll('dialog').forEach((dialog) => location.hash !== address && dialog.close());
+  address = location.hash;
+  forgetNames();
   document.title = `${route.title} – Trent`;
   const at = route.icon ? route : routes.keys;
   fill(menu, Object.entries(routes).filter(([, r]) => r.icon).map(([to, r]) =>
@@ -107,6 +140,9 @@ function door(reason) {
     client.node.tokens && h('p', { class: 'fine' }, 'trent dev prints an address that signs you in; the keys are in env.sh in its data directory.')));
   (ways[0] ?? id).focus();
 }
+
+// A link in a dialog may lead to the page that is open already.
+addEventListener('click', (event) => { if (event.target instanceof Element) event.target.closest('a[href^="#"]')?.closest('dialog')?.close(); });
 
 function enter() {
   frame();

@@ -1,9 +1,18 @@
-// The key policy that the console writes, and can read again: administrators and users, in the form of AWS's console.
+// The key policy that the console writes: administrators and users, in the form of AWS's console.
 
-import { node } from './client.js';
+import { iam, node, pages } from './client.js';
 import { h, own } from './dom.js';
-import { principals } from './access.js';
 import { field, later, tick } from './ui.js';
+import { list } from './xml.js';
+
+/** The account's first 1,000 users and roles. */
+export async function principals() {
+  const [users, roles] = await Promise.all([['User', 'user'], ['Role', 'role']].map(([type, kind]) => pages(async (Marker) => {
+    const out = await iam(`List${type}s`, { Marker, MaxItems: 250 });
+    return { items: list(out[`${type}s`]).map((i) => ({ name: i[`${type}Name`], arn: i.Arn, kind })), next: out.IsTruncated === 'true' ? out.Marker : undefined };
+  }, 500)));
+  return { items: /** @type {Array<{name: string, arn: string, kind: string}>} */ ([...users.items, ...roles.items]), more: users.more || roles.more };
+}
 
 /** @param {string} account */
 export const rootOf = (account) => `arn:${node.partition}:iam::${account}:root`;
@@ -30,11 +39,48 @@ const uses = {
   GENERATE_VERIFY_MAC: ['DescribeKey', 'GenerateMac', 'VerifyMac'],
   SIGN_VERIFY: ['DescribeKey', 'GetPublicKey', 'Sign', 'Verify'],
   KEY_AGREEMENT: ['DescribeKey', 'GetPublicKey', 'DeriveSharedSecret'],
+  ENCAPSULATE_DECAPSULATE: ['DescribeKey', 'GetPublicKey', 'Decapsulate'],
 };
 
 /** @param {{KeyUsage: string, KeySpec: string}} key */
-export const useActions = (key) => (uses[key.KeyUsage] ?? (key.KeySpec === 'SYMMETRIC_DEFAULT'
+const useActions = (key) => (uses[key.KeyUsage] ?? (key.KeySpec === 'SYMMETRIC_DEFAULT'
   ? ['Encrypt', 'Decrypt', 'ReEncrypt*', 'GenerateDataKey*', 'DescribeKey'] : ['Encrypt', 'Decrypt', 'ReEncrypt*', 'DescribeKey', 'GetPublicKey'])).map((a) => `kms:${a}`);
+
+/** @typedef {{name: string, about: string, sid: string, actions: string[]}} Level */
+
+/**
+ * The levels of access that suit a key, the least first.
+ * @param {Kind} key
+ * @returns {Level[]}
+ */
+export function levelsOf(key) {
+  const least = { ENCRYPT_DECRYPT: 'Decrypt', SIGN_VERIFY: 'Verify', GENERATE_VERIFY_MAC: 'VerifyMac' }[key.KeyUsage];
+  return [
+    ...least ? [{ name: `${least.replace('Mac', '')} only`, about: 'And see the key’s description', sid: `Allow ${least} only`, actions: [`kms:${least}`, 'kms:DescribeKey'] }] : [],
+    { name: 'Use', about: 'All cryptographic operations', sid: 'Allow use of the key', actions: useActions(key) },
+    { name: 'Administer', about: 'Change, disable and delete it, and give access to anybody', sid: 'Allow access for Key Administrators', actions: administration(key, true) }];
+}
+
+/**
+ * A key policy that also gives a principal a level. The principal joins only a statement that says exactly that.
+ * @param {string} text of the policy
+ * @param {string} arn
+ * @param {Level} level
+ */
+export function withAccess(text, arn, { sid, actions }) {
+  const policy = JSON.parse(text);
+  const all = policy.Statement = [policy.Statement].flat();
+  const rule = { Effect: 'Allow', Action: actions, Resource: '*' };
+  const there = all.find(({ Sid, Principal, ...rest }) => Sid?.startsWith(sid) && Principal?.AWS && plain(rest) === plain(rule));
+  if (there) {
+    there.Principal.AWS = oneOrMore([...new Set([there.Principal.AWS, arn].flat())]);
+  } else {
+    let Sid = sid;
+    for (let n = 2; all.some((s) => s.Sid === Sid); n++) Sid = `${sid} ${n}`;
+    all.push({ Sid, Effect: 'Allow', Principal: { AWS: arn }, Action: actions, Resource: '*' });
+  }
+  return JSON.stringify(policy, null, 2);
+}
 
 /**
  * Who was chosen, by ARN. Other accounts are users too.
@@ -69,26 +115,6 @@ export function policyFor(key, { account, administrators, mayDelete, users }) {
 }
 
 /**
- * Who was chosen for a policy; null if the policy contains anything that the console does not write.
- * @param {Kind} key
- * @param {any} policy
- * @param {string} account
- * @returns {Chosen | null}
- */
-export function chosenFor(key, policy, account) {
-  const statements = [policy?.Statement ?? []].flat();
-  /** @param {string} sid */
-  const of = (sid) => statements.find((s) => s?.Sid === sid);
-  /** @param {string} sid @returns {string[]} */
-  const who = (sid) => [of(sid)?.Principal?.AWS ?? []].flat();
-  const chosen = {
-    account, administrators: who('Allow access for Key Administrators'), users: who('Allow use of the key'),
-    mayDelete: [of('Allow access for Key Administrators')?.Action ?? 'kms:ScheduleKeyDeletion'].flat().includes('kms:ScheduleKeyDeletion'),
-  };
-  return plain(policyFor(key, chosen).Statement) === plain(statements) ? chosen : null;
-}
-
-/**
  * A text that is equal for policies with the same meaning: the order of members and actions does not count, nor whether a flag is a text.
  * @param {any} value
  * @returns {string}
@@ -100,23 +126,14 @@ function plain(value) {
 }
 
 /**
- * The name of a principal as people use it.
- * @param {string} arn
- */
-export const nameOf = (arn) => arn.replace(/^arn:[^:]*:iam::(\d*):(root$|(user|role)\/)?/, (_, account, what) => (what === 'root' ? `account ${account}` : ''));
-
-/**
  * A list of the account's users and roles to choose from.
  * @param {string} name
  * @param {string} label
- * @param {string[]} [chosen] ARNs; who is not in the list any more, or in another account, is added to it
  */
-export const pick = (name, label, chosen = []) => h('fieldset', null, h('legend', null, label), later(async () => {
+export const pick = (name, label) => h('fieldset', null, h('legend', null, label), later(async () => {
   const { items, more } = await principals();
-  const others = chosen.filter((arn) => !items.some((p) => p.arn === arn));
-  if (!items.length && !others.length) return h('p', { class: 'quiet' }, 'This account has no users and roles yet.');
-  const list = h('div', { class: 'picks' }, others.map((arn) => tick(name, own(nameOf(arn)), true, arn)),
-    items.map((p) => tick(name, [own(p.name), h('small', null, ` ${p.kind}`)], chosen.includes(p.arn), p.arn)));
+  if (!items.length) return h('p', { class: 'quiet' }, 'This account has no users and roles yet.');
+  const list = h('div', { class: 'picks' }, items.map((p) => tick(name, [own(p.name), h('small', null, ` ${p.kind}`)], false, p.arn)));
   const search = h('input', {
     type: 'search', placeholder: 'Find', 'aria-label': `Find in ${label}`,
     oninput() { for (const item of list.children) item.toggleAttribute('hidden', !item.textContent?.toLowerCase().includes(search.value.toLowerCase())); },

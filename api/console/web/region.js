@@ -1,6 +1,6 @@
 // The region, for its operators.
 
-import { node, operator } from './client.js';
+import { node, now, operator } from './client.js';
 import { h, own } from './dom.js';
 import { day, number, relative, size, time } from './format.js';
 import { badge, card, command, copyable, facts, head, later, notice, table } from './ui.js';
@@ -26,20 +26,20 @@ export const region = () => h('div', null, head('Region', `${node.region}, serve
   /** @type {Map<string, Told>} */
   const told = new Map(nodes.map((/** @type {Told} */ n) => [n.id, n]));
   return [
-    summary(members, told, silent),
+    summary(members, problemsOf(members, { nodes, silent })),
     card('Nodes', table('Nodes', ['Node', 'Role', 'Behind by', 'HSM', 'Free space', 'Version'], members.map((/** @type {any} */ m) => row(m, told.get(m.id), status))),
       commands(['Let another node join', 'trent operator join-token create'], ['Hand leadership to another node', 'trent operator step-down'], ['Remove a node for good', 'trent operator remove NODE'],
         ['Collect the information for a bug report', 'trent operator debug bundle FILE.tar.gz'])),
-    h('div', { class: 'cards' },
+    h('div', { class: 'cards' }, card('Before production', risks(status, true)),
       part('Domain key', '/v1/recovery-keys', (keys) => [facts([
         ['In use', `version ${status.domainKey}`], status.rotation && ['Rotation', own(status.rotation.phase)],
         ['Recovery keys', keys?.length ? keys.map((/** @type {any} */ k) => h('div', null, own(k.name))) : badge('None: a restore needs an HSM of this region', 'warn')],
-      ]), commands(['What the HSM can do', 'trent operator hsm'], ['Rotate the domain key', 'trent operator rotate-domain-key'], ['Make a recovery key', 'trent operator recovery-key generate FILE'])]),
+      ]), !node.socket && commands(['What the HSM can do', 'trent operator hsm']), commands(['Rotate the domain key', 'trent operator rotate-domain-key'], ['Make a recovery key', 'trent operator recovery-key generate FILE'])]),
       card('Snapshots', snapshots([...told.values()]), commands(['Save one now', 'trent operator snapshot save FILE'], ['Verify one', 'trent operator snapshot verify FILE'])),
       part('Quotas', '/v1/quotas?use=1', (q) => [table('Quotas', ['Quota', 'Most in use', 'Limit'], q.Quotas.map((/** @type {any} */ x) => [own(x.QuotaName), used(x), number(x.Value)])),
         commands(['Change one', 'trent operator quotas set NAME VALUE'])]),
       part('Other regions', '/v1/regions', (all) => [table('Other regions', ['Region', 'State', 'Last contact', 'Shared keys'], all.filter((/** @type {any} */ r) => r.state !== 'self').map((/** @type {any} */ r) => [
-        own(r.region), badge(r.reachable ? r.state : `${r.state}, silent`, r.reachable ? 'good' : 'bad'), [r.lastContact ? relative(r.lastContact) : 'never', r.lagSeconds >= 1 && h('div', { class: 'quiet' }, `${number(Math.round(r.lagSeconds))} s behind`)], number(r.keysShared)]), 'This region stands alone.'),
+        own(r.region), badge(r.reachable ? r.state : `${r.state}, unreachable`, r.reachable ? 'good' : 'bad'), [r.lastContact ? relative(r.lastContact) : 'never', r.lagSeconds >= 1 && h('div', { class: 'quiet' }, `${number(Math.round(r.lagSeconds))} s behind`)], number(r.keysShared)]), 'This region stands alone.'),
       commands(['Federate with another region', 'trent operator federate token REGION'])]))];
 }));
 
@@ -54,23 +54,49 @@ const commands = (...all) => h('div', { class: 'commands' }, all.map(([does, lin
  */
 const part = (title, path, view) => card(title, later(async () => view(await operator(path))));
 
-/**
- * What needs attention, or a message that nothing does.
- * @param {any[]} members
- * @param {Map<string, Told>} told
- * @param {Record<string, string>} silent
- */
-function summary(members, told, silent) {
-  const problems = members.flatMap((m) => {
-    const name = m.address;
-    if (!m.reachable) return [[name, m.lastContact && !/^0001/.test(m.lastContact) ? `does not answer; it last did ${relative(m.lastContact)}` : 'does not answer']];
-    if (silent[m.id]) return [[name, `does not report its health: ${silent[m.id]}`]];
-    return Object.entries(told.get(m.id)?.health ?? {}).filter(([, state]) => state !== 'ok').map(([what, state]) => [name, `${what}: ${state}`]);
-  });
-  if (!members.some((m) => m.leader)) problems.push(['The region', 'has no leader: nothing can be changed until a majority of the nodes is back']);
-  if (!problems.length) return h('div', { class: 'notice good', role: 'status' }, members.length === 1 ? 'The node is well. No other node can take over from it: let two more join.' : `All ${members.length} nodes are well.`);
-  return h('div', { class: 'notice bad', role: 'alert' }, h('ul', null, problems.map(([who, what]) => h('li', null, own(who), ' ', own(what)))));
+/** @param {any} m a member that does not answer */
+function unreachable(m) {
+  if (!m.lastContact || /^0001/.test(m.lastContact)) return 'Unreachable';
+  const s = Math.max(1, Math.round((now() - Date.parse(m.lastContact)) / 1000));
+  return `Unreachable for ${s < 120 ? `${s} s` : s < 7200 ? `${Math.round(s / 60)} min` : `${number(Math.round(s / 3600))} h`}`;
 }
+
+/** @param {any} m member of the region */
+export const nodeState = (m) => (!m.reachable ? badge(unreachable(m), 'bad') : m.leader ? badge('Leader', 'good') : badge(m.voter ? 'Voter' : 'Joining'));
+
+/**
+ * What is wrong with the nodes.
+ * @param {any[]} members
+ * @param {{nodes: Told[], silent?: Record<string, string>}} reports
+ */
+export function problemsOf(members, { nodes, silent = {} }) {
+  const up = `${members.filter((m) => m.reachable).length} of ${members.length} nodes are up`;
+  const problems = members.flatMap((m) => {
+    if (!m.reachable) return [`Node ${m.address}: ${unreachable(m)}. ${up}.`];
+    if (silent[m.id]) return [`Node ${m.address} does not report its health: ${silent[m.id]}`];
+    return Object.entries(nodes.find((n) => n.id === m.id)?.health ?? {}).filter(([, state]) => state !== 'ok').map(([what, state]) => `Node ${m.address}, ${what}: ${state}`);
+  });
+  if (!members.some((m) => m.leader)) problems.push('The region has no leader. Nothing can be changed until a quorum is back.');
+  return problems;
+}
+
+/**
+ * @param {any[]} members
+ * @param {string[]} problems
+ */
+function summary(members, problems) {
+  if (!problems.length) return h('div', { class: 'notice good', role: 'status' }, members.length === 1 ? 'Healthy, but not redundant. Add two nodes.' : `All ${members.length} nodes are healthy.`);
+  return h('div', { class: 'notice bad', role: 'alert' }, h('ul', null, problems.map((text) => h('li', null, own(text)))));
+}
+
+/**
+ * The region's risks, each with its remedy.
+ * @param {{risks?: Array<{node?: string, finding: string, remedy: string}>, risksUncheckedNodes?: string[]}} status
+ * @param {boolean} [open]
+ */
+export const risks = ({ risks: all, risksUncheckedNodes: unchecked }, open) => h('div', { class: 'risks' }, h('h3', null, all?.length ? `Risks (${all.length})` : 'No known risks'),
+  all?.map((r) => h('details', { open }, h('summary', null, r.node && `Node ${r.node.slice(0, 8)}: `, own(r.finding)), h('p', { class: 'quiet' }, own(r.remedy)))),
+  unchecked && h('small', null, `Not checked: node ${unchecked.map((id) => id.slice(0, 8)).join(', ')}`));
 
 /**
  * @param {any} m member of the region
@@ -80,7 +106,7 @@ function summary(members, told, silent) {
  */
 const row = (m, n, status) => [
   h('span', null, m.address !== m.id && own(m.address), h('div', { class: 'quiet' }, copyable(m.id, `the ID of the node ${m.address}`))),
-  !m.reachable ? badge('Silent', 'bad') : m.leader ? badge('Leader', 'good') : badge(m.voter ? 'Voter' : 'Joining'),
+  nodeState(m),
   m.reachable ? `${number(Math.max(0, status.lastIndex - m.appliedIndex))} changes` : '–',
   n ? n.hsm.kind === 'embedded' ? own(n.hsm.protection?.startsWith('sealed') ? `Embedded, ${n.hsm.protection}` : 'Embedded') : own([n.hsm.manufacturer, n.hsm.model, n.hsm.label].filter(Boolean).join(' ')) : '–',
   n ? space(n.disks) : '–',

@@ -1,161 +1,96 @@
-// What happened: the audit log of all nodes as a timeline.
+// The page of the audit log: filters, a histogram and the records.
 
-import { ServiceError, current, lookupEvents, node, operator, pause } from './client.js';
-import { fill, h, own } from './dom.js';
-import { clock, dayName, number, relative, time } from './format.js';
-import { badge, button, card, field, head, later, notice, select, show as dialog, table } from './ui.js';
+import { kms, node, now, operator } from './client.js';
+import { histogram } from './chart.js';
+import { fill, h } from './dom.js';
+import { events, exportEvents } from './events.js';
+import { aliasOf } from './names.js';
+import { principals } from './policy.js';
+import { button, card, field, head, later, refresh, tick } from './ui.js';
+import { gapNotice, logAddress, span, usage, zoomTo } from './usage.js';
 
-/** @param {any} record */
-const nameOf = (record) => record.userIdentity?.userName ?? record.userIdentity?.arn?.replace(/^.*:/, '') ?? record.userIdentity?.type ?? 'the service';
+/** @typedef {import('./events.js').Filter} Filter */
 
-/** @param {any} record */
-const aboutOf = (record) => record.resources?.[0]?.ARN ?? record.requestParameters?.keyId ?? record.requestParameters?.aliasName ?? record.requestParameters?.userName ?? '';
-
-/** @param {any} r */
-const entry = (r) => h('li', { class: r.errorCode ? 'refused' : '' }, h('div', { class: 'when' }, clock(r.eventTime)), h('div', null,
-  h('strong', null, own(nameOf(r))), ' ', badge(r.eventName, r.errorCode ? 'bad' : r.readOnly ? '' : 'good'), r.errorCode && [' refused: ', own(r.errorCode)],
-  aboutOf(r) && h('div', { class: 'quiet' }, own(String(aboutOf(r)).replace(/^arn:.*?:(key|alias)\//, '$1/')))),
-button('Details', () => dialog(r.eventName, h('pre', null, JSON.stringify(r, null, 2))), { kind: 'link', label: `Details of ${r.eventName}` }));
+const errors = ['AccessDenied', 'KMSInvalidStateException', 'DisabledException', 'NotFoundException', 'InvalidCiphertextException', 'ThrottlingException'];
 
 /**
- * Whether a call only read something, as the pages of this console do all the time.
- * @param {any} r
- */
-const looked = (r) => /^Simulate/.test(r.eventName) || (!r.errorCode && /^(Describe|Get|List|Lookup|Search)/.test(r.eventName));
-
-/** @typedef {{records: any[], next?: string, silent?: Record<string, string>}} Found */
-/** @typedef {Record<string, string>} Filter */
-
-/**
- * The records of all accounts, for operators.
+ * A field that suggests values while the user types. Without permission to list them, it suggests nothing.
+ * @param {string} label
+ * @param {string} name
  * @param {Filter} filter
- * @param {string} [cursor]
- * @returns {Promise<Found>}
+ * @param {(typed: string) => Promise<string[]>} suggest
  */
-const ofRegion = (filter, cursor) => operator(`/v1/audit?${new URLSearchParams({ ...filter, ...timesOf(filter), limit: '100', ...(cursor ? { cursor } : {}) })}`);
-
-/**
- * The times of a filter, converted from the reader's time zone to the form of the APIs.
- * @param {Filter} filter
- * @returns {Record<string, string>}
- */
-const timesOf = (filter) => Object.fromEntries(['from', 'to'].flatMap((name) => (filter[name] ? [[name, new Date(filter[name]).toISOString().replace(/\.\d+/, '')]] : [])));
-
-/**
- * The records of the caller's account. CloudTrail can filter by only one property and answers two requests a second; the other filters are
- * applied here.
- * @param {Filter} filter
- * @param {string} [cursor]
- * @returns {Promise<Found>}
- */
-async function ofAccount(filter, cursor) {
-  if (cursor) await pause(600);
-  const key = filter.key && `arn:${node.partition}:kms:${node.region}:${current()?.account}:key/${filter.key}`;
-  const [AttributeKey, AttributeValue] = [['ResourceName', key], ['Username', filter.user], ['EventName', filter.event]].find(([, value]) => value) ?? [];
-  const { from, to } = timesOf(filter);
-  const times = { StartTime: from && Date.parse(from) / 1000, EndTime: to && Date.parse(to) / 1000 };
-  const out = await lookupEvents({ LookupAttributes: AttributeKey ? [{ AttributeKey, AttributeValue }] : undefined, NextToken: cursor, ...times });
-  const found = out.Events.filter((/** @type {any} */ e) => (!filter.user || e.Username === filter.user) && (!filter.event || e.EventName === filter.event));
-  return {
-    records: found.map((/** @type {any} */ e) => JSON.parse(e.CloudTrailEvent)).filter((/** @type {any} */ r) => !filter.error || r.errorCode === filter.error),
-    next: out.NextToken,
-  };
-}
-
-/**
- * Reads the records of all accounts for an operator, and those of the user's own account for others.
- * @param {Filter} filter
- */
-function reader(filter) {
-  let read = ofRegion;
-  return async (/** @type {string | undefined} */ cursor) => {
-    try {
-      return await read(filter, cursor);
-    } catch (error) {
-      if (read === ofAccount || !(error instanceof ServiceError) || !error.denied) throw error;
-      read = ofAccount;
-      return ofAccount(filter);
-    }
-  };
-}
-
-/** The maximum number of answers that are read for one page of the timeline. */
-const reads = 10;
-
-/**
- * The records that a filter finds.
- * @param {Filter} filter
- */
-export function timeline(filter) {
-  const all = h('input', { type: 'checkbox', checked: Boolean(filter.event), onchange: () => fill(place, later(show)) });
-  const show = async () => {
-    const read = reader(filter);
-    const list = h('ol', { class: 'timeline' });
-    const more = h('div', { class: 'more' });
-    let day = '';
-    /** @param {any} r */
-    const add = (r) => {
-      if (dayName(r.eventTime) !== day) list.append(h('li', { class: 'day' }, day = dayName(r.eventTime)));
-      list.append(entry(r));
-    };
-    /** @param {string} [cursor] */
-    const load = async (cursor) => {
-      let found = 0;
-      /** @type {Record<string, string>} */
-      let silent = {};
-      for (let i = 0; i < reads && found < 25 && (i === 0 || cursor); i++) {
-        const out = await read(cursor);
-        const records = out.records.filter((/** @type {any} */ r) => all.checked || !looked(r));
-        records.forEach(add);
-        found += records.length;
-        silent = { ...silent, ...out.silent };
-        cursor = out.next;
-      }
-      const missing = Object.keys(silent);
-      fill(more, missing.length > 0 && notice(`These nodes did not answer; records that only they have are missing: ${missing.join(', ')}`),
-        cursor && button('Show older', () => load(cursor)));
-    };
-    await load();
-    return [list.children.length ? list : h('p', { class: 'none' }, 'No records match.'), more];
-  };
-  const place = h('div', null, later(show));
-  return h('div', { class: 'later' }, h('label', { class: 'tick' }, all, h('span', null, 'Also show calls that only read something')), place);
-}
-
-/** The number of days for which the users of a key are shown. */
-const lately = 90;
-
-/**
- * Who has used a key lately, for operators.
- * @param {string} key
- */
-export const users = (key) => later(async () => {
-  const from = new Date(Date.now() - lately * 86_400_000).toISOString().replace(/\.\d+/, '');
-  const found = await operator(`/v1/audit/uses?${new URLSearchParams({ key, from })}`).catch((error) => {
-    if (error.denied) return null;
-    throw error;
+function suggesting(label, name, filter, suggest) {
+  const options = h('datalist', { id: `suggest-${name}` });
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let waiting;
+  const update = async () => fill(options, (await suggest(input.value).catch(() => [])).map((value) => h('option', { value })));
+  const input = h('input', {
+    name, value: filter[name] ?? '', list: options.id, spellcheck: 'false', autocomplete: 'off', onfocus: update,
+    oninput() { clearTimeout(waiting); waiting = setTimeout(update, 250); },
   });
-  const uses = found?.uses.filter((/** @type {any} */ u) => /^(Encrypt|Decrypt|ReEncrypt|Generate|Sign|Verify|Derive|Encapsulate|Decapsulate)/.test(u.eventName));
-  return found && card(`Who used it in the last ${lately} days`, table('Users of the key', ['Who', 'What for', 'Last', 'How often'], uses.map((/** @type {any} */ u) => [
-    own(nameOf({ userIdentity: { arn: u.principal } })), badge(u.eventName), h('span', null, relative(u.last), h('div', { class: 'quiet' }, time(u.last))),
-    [number(u.count), u.failed > 0 && [' ', badge(`${number(u.failed)} refused`, 'bad')]]]), 'Nobody.'));
+  if (name === 'key' && /^(mrk-)?[0-9a-f-]{32,36}$/.test(input.value)) {
+    aliasOf(input.value).then((alias) => { if (alias && input.value === filter.key) input.value = `alias/${alias}`; });
+  }
+  return h('div', null, field(label, input), options);
+}
+
+/**
+ * Calls a function only once, and only when its answer is needed.
+ * @param {() => Promise<string[]>} make
+ */
+function once(make) {
+  /** @type {Promise<string[]> | undefined} */
+  let made;
+  return () => (made ??= make());
+}
+
+/**
+ * A time in the reader's zone, as a field shows it.
+ * @param {string} [at]
+ */
+const local = (at) => (at ? new Date(Date.parse(at) - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 16) : '');
+
+/** @param {Filter} filter */
+function form(filter) {
+  const scope = h('span');
+  operator('/v1/status').then(() => fill(scope, tick('everywhere', 'All accounts', Boolean(filter.everywhere))), () => {});
+  /** @type {HTMLFormElement} */
+  const element = h('form', {
+    class: 'card',
+    onsubmit(/** @type {Event} */ event) {
+      event.preventDefault();
+      const given = [...new FormData(element)].map(([name, value]) => [name, String(value).trim()]).filter(([, value]) => value);
+      const next = logAddress(Object.fromEntries(given.map(([name, value]) => [name, name === 'from' || name === 'to' ? new Date(value).toISOString() : value])));
+      if (next === location.hash) refresh();
+      else location.assign(next);
+    },
+  }, h('div', { class: 'filters tight' },
+    suggesting('User or role', 'user', filter, once(async () => (await principals()).items.map((p) => p.name))),
+    suggesting('Key', 'key', filter, async (Text) => (await kms('SearchKeys', { Text, Limit: 20 })).Keys.map((/** @type {any} */ k) => k.AliasNames?.[0] ?? k.KeyId)),
+    suggesting('Operation', 'event', filter, once(async () => ((await usage({})).Operations ?? []).map((o) => o.Name))),
+    suggesting('Error', 'error', filter, async () => errors),
+    field('From', h('input', { type: 'datetime-local', name: 'from', value: local(filter.from) })),
+    field('To', h('input', { type: 'datetime-local', name: 'to', value: local(filter.to) }))),
+  h('div', { class: 'actions' }, h('button', { type: 'submit', class: 'primary' }, 'Search'), Object.keys(filter).length > 0 && h('a', { class: 'button', href: '#/trail' }, 'Clear'),
+    tick('reads', 'Include Describe, Get and List calls', Boolean(filter.reads)), scope));
+  return element;
+}
+
+/** @param {Filter} filter */
+const chart = (filter) => later(async () => {
+  const to = filter.to ? Date.parse(filter.to) / 1000 : now() / 1000;
+  const times = span(filter.from ? Date.parse(filter.from) / 1000 : to - (node.tokens ? 900 : 3600), to);
+  // The search below reports what is wrong with a filter or a permission.
+  const u = await usage({ KeyId: filter.key, Operations: filter.event ? [filter.event] : undefined, ...times }).catch(() => null);
+  return u && card('', gapNotice(u.Gaps?.filter((g) => g.Reason !== 'Unreachable')), histogram(u, zoomTo(filter)),
+    h('small', null, filter.user || filter.error || filter.everywhere ? 'The chart counts all callers and results, in this account. ' : '', 'Drag across it to zoom.'));
 });
 
 /** @type {import('./main.js').Page} */
 export function trail(_, query) {
-  const filter = Object.fromEntries(query);
-  const form = h('form', {
-    class: 'filters card',
-    onsubmit(/** @type {Event} */ event) {
-      event.preventDefault();
-      const next = new URLSearchParams();
-      for (const [name, value] of new FormData(form)) if (value) next.set(name, String(value).trim());
-      location.hash = `#/trail${[...next].length ? `?${next}` : ''}`;
-    },
-  }, field('Person or role', h('input', { name: 'user', value: filter.user ?? '', spellcheck: 'false' })),
-  field('Key ID', h('input', { name: 'key', value: filter.key ?? '', spellcheck: 'false' })),
-  field('Operation', h('input', { name: 'event', value: filter.event ?? '', placeholder: 'Decrypt', spellcheck: 'false' })),
-  field('From', h('input', { type: 'datetime-local', name: 'from', value: filter.from ?? '' })), field('To', h('input', { type: 'datetime-local', name: 'to', value: filter.to ?? '' })),
-  field('Outcome', select('error', [['', 'All'], ['AccessDenied', 'Access denied']], filter.error ?? '')), h('button', { type: 'submit', class: 'primary' }, 'Show'));
-  return h('div', null, head('What happened', 'Every call, done or refused, newest first.'), form, card('', timeline(filter)));
+  const filter = Object.fromEntries([...query].filter(([name, value]) => value && !((name === 'from' || name === 'to') && Number.isNaN(Date.parse(value)))));
+  for (const name of ['from', 'to']) if (filter[name]) filter[name] = new Date(filter[name]).toISOString();
+  return h('div', null, head('Audit log', null, button('Export CSV', () => exportEvents(filter, 'csv')), button('Export JSON', () => exportEvents(filter, 'jsonl'))),
+    h('div', { class: 'stack log' }, form(filter), chart(filter), card('', events(filter))));
 }

@@ -1,6 +1,6 @@
 // The parts that all pages are made of.
 
-import { ServiceError } from './client.js';
+import { ServiceError, node } from './client.js';
 import { fill, h, icon, own } from './dom.js';
 
 /** @typedef {import('./dom.js').Child} Child */
@@ -103,14 +103,15 @@ export const select = (name, options, chosen) =>
  */
 export function ask({ title, body, act, danger, submit, wide }) {
   return new Promise((resolve) => {
-    let done = false;
+    let [done, busy] = [false, false];
     const problem = h('div');
     const confirm = h('button', { type: 'submit', class: danger ? 'danger' : 'primary' }, act);
     const form = h('form', {
       method: 'dialog',
       async onsubmit(/** @type {SubmitEvent} */ event) {
         event.preventDefault();
-        confirm.disabled = true;
+        if (busy) return;
+        busy = true;
         fill(problem);
         try {
           await submit(new FormData(form));
@@ -120,7 +121,7 @@ export function ask({ title, body, act, danger, submit, wide }) {
           fill(problem, alert(error));
           problem.scrollIntoView({ block: 'nearest' });
         } finally {
-          confirm.disabled = false;
+          busy = false;
         }
       },
     }, h('h2', { id: 'dialog-title' }, title), h('div', { class: 'body' }, body), problem,
@@ -141,7 +142,19 @@ export function show(title, ...body) {
     h('h2', { id: 'dialog-title' }, title), h('div', { class: 'body' }, body), h('footer', null, h('button', { class: 'primary' }, 'Close'))));
   document.body.append(dialog);
   dialog.showModal();
+  return dialog;
 }
+
+/**
+ * Content that needs permissions which the rest of the page does not.
+ * @param {Promise<Child>} content
+ * @param {string} needs the permissions
+ * @returns {Promise<Child>}
+ */
+export const optional = (content, needs) => content.catch((error) => {
+  if (!(error instanceof ServiceError) || !error.denied) throw error;
+  return h('span', { class: 'none' }, `Hidden: you need ${needs}.`);
+});
 
 /**
  * A place for content that is still being fetched.
@@ -170,7 +183,7 @@ export function later(make) {
  */
 export function table(caption, heads, rows, none = 'Nothing here yet.') {
   if (rows.length === 0) return h('p', { class: 'none' }, none);
-  return h('table', null, h('caption', null, caption), h('thead', null, h('tr', null, heads.map((head) => h('th', { scope: 'col' }, head)))),
+  return h('table', null, h('caption', null, caption), h('thead', null, h('tr', null, heads.map((head) => h('th', { scope: 'col' }, head || h('span', { class: 'hidden' }, 'Actions'))))),
     h('tbody', null, rows.map((row) => h('tr', null, row.map((cell, i) => h('td', { 'data-head': typeof heads[i] === 'string' ? heads[i] : '' }, cell))))));
 }
 
@@ -196,7 +209,22 @@ export const copyable = (text, what) => h('span', { class: 'copyable' }, h('code
  * @param {string} does
  * @param {string} line
  */
-export const command = (does, line) => h('div', { class: 'command' }, h('span', null, does), copyable(line, `the command: ${does}`));
+export const command = (does, line) => h('div', { class: 'command' }, h('span', null, does), copyable(runnable(line), `the command: ${does}`));
+
+/**
+ * A node of trent dev has no configuration file in which commands could find its socket.
+ * @param {string} line
+ */
+function runnable(line) {
+  if (!node.socket || !/^trent operator (?!recovery-key generate)/.test(line)) return line;
+  return `${line} --socket ${/^[\w/.-]+$/.test(node.socket) ? node.socket : `'${node.socket.replaceAll("'", "'\\''")}'`}`;
+}
+
+/**
+ * A command of the AWS CLI for this node.
+ * @param {string} operation with its arguments
+ */
+export const aws = (operation) => `aws kms ${operation} --endpoint-url ${location.origin} --region ${node.region}`;
 
 const moods = { Enabled: 'good', Active: 'good', Disabled: '', Inactive: '', PendingDeletion: 'bad', PendingReplicaDeletion: 'bad', Unavailable: 'bad' };
 
@@ -222,7 +250,7 @@ export const card = (title, ...content) => h('section', { class: 'card' }, title
  * @param {Child} [about]
  * @param {...Child} actions
  */
-export const head = (title, about, ...actions) => h('header', { class: 'page-head' },
+export const head = (title, about, ...actions) => h('div', { class: 'page-head' },
   h('div', null, h('h1', { tabindex: '-1' }, title), about && h('p', null, about)), h('div', { class: 'actions' }, actions));
 
 /**

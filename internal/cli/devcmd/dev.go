@@ -40,6 +40,7 @@ func Command() *cobra.Command {
 	f.StringVar(&o.Region, "region", "us-east-1", "name of the region")
 	f.StringVar(&o.Regions, "regions", "", "names of several regions, separated by commas: federated, each with its own endpoint, data and HSM")
 	f.StringVar(&o.Account, "account", "111122223333", "id of the account")
+	f.BoolVar(&o.Demo, "demo", false, "fill the account with keys, users and live traffic, to try the console")
 	f.BoolVar(&o.TLS, "tls", false, "serve HTTPS with a certificate authority made in the data directory")
 	f.BoolVar(&o.XKS, "xks", false, "serve a key foo to external key stores, on the address of the API; how is written to <data>/xks.json")
 	f.BoolVar(&o.KMIP, "kmip", false, "serve KMIP; a client's certificate and pykmip.conf are written to <data>/kmip")
