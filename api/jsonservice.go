@@ -111,8 +111,18 @@ func (x *jsonExchange) Throttle(ctx context.Context, r *pipeline.Request, stage 
 
 // Resolve implements pipeline.Operation.
 func (x *jsonExchange) Resolve(_ context.Context, r *pipeline.Request) error {
-	r.Call.Targets = append(r.Call.Targets, region.Target{Permission: cmp.Or(x.op.Permission, r.Label), ARN: "*"})
+	if !x.op.Unrestricted {
+		r.Call.Targets = append(r.Call.Targets, region.Target{Permission: cmp.Or(x.op.Permission, r.Label), ARN: "*"})
+	}
 	return nil
+}
+
+// Authorize implements pipeline.Guarded: the endpoint policy also applies to operations that need no permission.
+func (x *jsonExchange) Authorize(r *pipeline.Request) error {
+	if !x.op.Unrestricted {
+		return nil
+	}
+	return r.AuthorizeEndpoint(r.Label)
 }
 
 // Perform implements pipeline.Operation. These services check the permission before the input.
@@ -124,15 +134,21 @@ func (x *jsonExchange) Perform(ctx context.Context, r *pipeline.Request) (any, e
 }
 
 // Describe implements pipeline.Operation.
-func (x *jsonExchange) Describe(_ *pipeline.Request, record *audit.Record, _ any) {
+func (x *jsonExchange) Describe(_ *pipeline.Request, record *audit.Record, out any) {
 	record.EventSource, record.ReadOnly = x.api.Source, true
 	if x.invalid == nil {
 		record.RequestParameters = x.op.Request.Append(nil, x.in)
 	}
+	if x.op.Response != nil && out != nil {
+		record.ResponseElements = x.op.Response.Append(nil, out)
+	}
 }
 
 // Wipe implements pipeline.Operation.
-func (x *jsonExchange) Wipe(any) {
+func (x *jsonExchange) Wipe(out any) {
+	if x.op.Wipe != nil && out != nil {
+		x.op.Wipe(out)
+	}
 	x.op.Input.Wipe(x.in)
 	x.in = nil
 }

@@ -155,9 +155,8 @@ func (x *queryExchange) Resolve(ctx context.Context, r *pipeline.Request) error 
 	if err := cmp.Or(onlyKMS(c.Caller, x.api.Service, r.Name), x.invalid); err != nil {
 		return err
 	}
-	if c.Caller.Session != nil && c.Caller.Kind != region.PrincipalRoleSession && x.api.Service == "iam" {
-		// Credentials of GetSessionToken without a second factor are not for IAM.
-		return authn.Fault(sigv4.UnrecognizedClient())
+	if err := x.admitSession(c); err != nil {
+		return err
 	}
 	if home := c.State.Home(); home != nil && x.op.Write {
 		return x.forward(ctx, r, home)
@@ -171,6 +170,25 @@ func (x *queryExchange) Resolve(ctx context.Context, r *pipeline.Request) error 
 		}
 	}
 	return x.op.Resolve(x.srv.service, c, x.in)
+}
+
+// admitSession refuses what temporary credentials may not do, whatever their policies say.
+func (x *queryExchange) admitSession(c *region.Call) error {
+	switch s := c.Caller.Session; {
+	case s == nil:
+	case s.Console == "":
+		if c.Caller.Kind != region.PrincipalRoleSession && x.api.Service == "iam" {
+			// Credentials of GetSessionToken without a second factor are not for IAM.
+			return authn.Fault(sigv4.UnrecognizedClient())
+		}
+	case x.op.Name == "CreateAccessKey", x.op.Name == "UploadSigningCertificate", x.op.Name == "AssumeRole":
+		// These credentials would outlast the session's revocation.
+		return iamfault.AccessDenied("A console session cannot create credentials. Sign in again, and do it before you reload the page.")
+	case x.op.Write && c.State.Home() != nil:
+		// The home cannot know whether the session was revoked.
+		return iamfault.AccessDenied("A console session cannot change identities that another region manages. Sign in again, and do it before you reload the page.")
+	}
+	return nil
 }
 
 // Authorize implements pipeline.Guarded: the endpoint policy also applies to operations that need no

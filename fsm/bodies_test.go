@@ -122,6 +122,8 @@ func goldenCommands() []Command {
 			Rates: []RequestRate{{"CreateKey request rate", 5, 1_000_000}}, Version: 21,
 		}, 20},
 		&LastCredentialUses{[]CredentialUse{{"AKIA1", 1028, "kms"}}},
+		&PutConsoleSession{ConsoleSession{"111122223333", "session-1", 1029}},
+		&DeleteConsoleSession{"111122223333", "session-1"},
 	)
 	bodies = append(bodies, goldenSecretBodies()...)
 	bodies = append(bodies, goldenStoreBodies(key)...)

@@ -264,6 +264,9 @@ func TestCommandTable(t *testing.T) {
 		if k := c.Body.Kind(); k == KindPutAccountLimits || k == KindLastCredentialUses {
 			want = LevelAccountLimits
 		}
+		if k := c.Body.Kind(); k == KindPutConsoleSession || k == KindDeleteConsoleSession {
+			want = LevelConsoleSessions
+		}
 		if k := c.Body.Kind(); k >= KindPutKeyStore && k <= KindPutServedKey {
 			want = LevelKeyStores
 		}

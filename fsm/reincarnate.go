@@ -135,6 +135,9 @@ func (d *draft) newCluster(old raft.Configuration, self string, newCA bool) erro
 		for j := range from[JoinToken](&t.view, tableJoinTokens, indexID, nil) {
 			t.remove(tableJoinTokens, j)
 		}
+		for s := range from[ConsoleSession](&t.view, tableConsoleSessions, indexID, nil) { // may have been revoked since
+			t.remove(tableConsoleSessions, s)
+		}
 		listeners := t.listenerAuthority()
 		for a := range from[Authority](&t.view, tableAuthorities, indexID, nil) {
 			if newCA || a.Version != listeners.Version {

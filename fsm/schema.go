@@ -81,6 +81,7 @@ var schema = sync.OnceValue(func() *schemata {
 		tableOf(tableSecretVersions, index(indexID, (*SecretVersion).primary), index(indexDeletion, (*SecretVersion).byErasure)),
 		tableOf(tableSecretNames, index(indexID, (*secretName).primary)),
 		tableOf(tableCredentialUses, index(indexID, (*CredentialUse).primary)),
+		tableOf(tableConsoleSessions, index(indexID, (*ConsoleSession).primary)),
 		tableOf(tableKeyStores, index(indexID, (*KeyStore).primary)),
 		tableOf(tableServedStores, index(indexID, (*ServedStore).primary), index(indexPath, (*ServedStore).byPath)),
 		tableOf(tableServedKeys, index(indexID, (*ServedKey).primary)),

@@ -64,6 +64,7 @@ func sections() []section {
 		later(tableSection(81, tableServedStores, (*ServedStore).primary, nil)),
 		later(tableSection(82, tableServedKeys, (*ServedKey).primary, nil)),
 		later(tableSection(83, tableBackingKeys, (*BackingKey).primary, nil)),
+		later(tableSection(109, tableConsoleSessions, (*ConsoleSession).primary, nil)),
 		later(tableSection(115, tableStorageLimits, (*StorageLimit).primary, nil)),
 		later(tableSection(116, tableKeyrings, (*Keyring).primary, nil)),
 		later(tableSection(117, tableSecrets, (*Secret).primary, (*loader).takeSecret)),

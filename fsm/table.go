@@ -181,6 +181,8 @@ func commandRows() []commandRow {
 		command(applyCreateServiceGrant, since(LevelServiceGrants)),
 		command(applyPutAccountLimits, forgotten, since(LevelAccountLimits)),
 		command(applyLastCredentialUses, forgotten, since(LevelAccountLimits)),
+		command(applyPutConsoleSession, forgotten, since(LevelConsoleSessions)),
+		command(applyDeleteConsoleSession, forgotten, since(LevelConsoleSessions)),
 		command(applyPutClusterStore, since(LevelClusterStores)),
 		command(applyCreateClusterKey, since(LevelClusterStores)),
 		command(applyPutSecrets, since(LevelSecrets)),

@@ -42,6 +42,8 @@ type Session struct {
 	SourceIdentity string
 	// Federation is set if the chain began with a provider's token and not with an access key.
 	Federation *Federation
+	// Console is the ID of a console session, which holds only while the region's state lists it; "" for other sessions.
+	Console string
 
 	// era is the era of region time (fsm.State.Era) when the session was issued.
 	era uint32
@@ -93,6 +95,8 @@ type claims struct {
 	Federation *Federation `cbor:"14,keyasint,omitempty"`
 	// Era is that of Issued and Expires (fsm.State.Era).
 	Era uint32 `cbor:"15,keyasint,omitempty"`
+
+	Console string `cbor:"16,keyasint,omitempty"`
 }
 
 // check refuses claims that no region puts into a token: the region that signs a token can say who the caller is, and no more.
@@ -142,6 +146,7 @@ func (s *Service) SealSession(ctx context.Context, st *fsm.State, in *Session) (
 		Kind: uint8(in.Kind), Account: in.Account, Principal: in.Principal, Secret: secret.Bytes(), Name: in.Name, Parent: in.Parent,
 		Issued: in.Issued.UnixMilli(), Expires: in.Expires.UnixMilli(), Policies: in.Policies, PolicyARNs: in.PolicyARNs,
 		Tags: in.Tags, Transitive: in.Transitive, SourceIdentity: in.SourceIdentity, Federation: in.Federation, Era: st.Era(),
+		Console: in.Console,
 	})
 	if err != nil {
 		return nil, 0, err
@@ -222,7 +227,7 @@ func (s *Service) OpenSession(ctx context.Context, st *fsm.State, accessKeyID, t
 	return &Session{
 		Kind: PrincipalKind(c.Kind), Account: c.Account, Principal: c.Principal, Name: c.Name, Parent: c.Parent,
 		Issued: time.UnixMilli(c.Issued), Expires: time.UnixMilli(c.Expires), Policies: c.Policies, PolicyARNs: c.PolicyARNs,
-		Tags: c.Tags, Transitive: c.Transitive, SourceIdentity: c.SourceIdentity, Federation: c.Federation,
+		Tags: c.Tags, Transitive: c.Transitive, SourceIdentity: c.SourceIdentity, Federation: c.Federation, Console: c.Console,
 		era: c.Era, sealedBy: t.region, sealedUnder: t.key, domain: domain,
 	}, shape.NewSecret(c.Secret), nil
 }
@@ -292,6 +297,9 @@ func (s *Service) parseToken(st *fsm.State, accessKeyID, token string) *sealedTo
 // Ended reports whether something that a session depends on is gone, or never existed: its role or user, the access key or provider that it
 // began with, the key that sealed it, or the sharing of identities with the region that made it.
 func (s *Session) Ended(st *fsm.State) bool {
+	if s.Console != "" && st.ConsoleSession(s.Account, s.Console) == nil { // revoked, or of another region
+		return true
+	}
 	if s.sealedUnder == nil && st.False(s.Issued.UnixMilli(), s.era) { // session keys are dropped when time is set back
 		return true
 	}

@@ -1,7 +1,7 @@
 // Package console serves the web console: static files, which are one more client of the APIs.
 //
 // It guarantees:
-//   - the server holds no session: the browser signs each request with the user's own credentials;
+//   - there are no cookies: the browser signs each request, like any other client;
 //   - a page runs only this listener's scripts, and connects only to the listener and the providers that people sign in with
 //     (Content-Security-Policy);
 //   - a visitor who has not signed in learns nothing about accounts and roles;

@@ -18,7 +18,7 @@ export default [
         ...['innerHTML', 'outerHTML', 'insertAdjacentHTML', 'srcdoc', 'write', 'writeln', 'createContextualFragment']
           .map((property) => ({ property, message: 'make elements with h() of dom.js' })),
         ...['localStorage', 'sessionStorage', 'indexedDB', 'cookie']
-          .map((property) => ({ property, message: 'credentials and what they show live in memory only' }))],
+          .map((property) => ({ property, message: 'only saved.js stores anything' }))],
       'no-restricted-globals': ['error', 'localStorage', 'sessionStorage', 'indexedDB'],
     },
   },

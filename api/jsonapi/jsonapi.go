@@ -30,6 +30,12 @@ type Operation struct {
 	Request *awsjson.Selection
 	// Permission is what the caller needs, if it is not the service and the name of the operation.
 	Permission string
+	// Unrestricted says that every caller may, unless the endpoint policy forbids it.
+	Unrestricted bool
+	// Response are the members of the output that the record shows; nil for none.
+	Response *awsjson.Selection
+	// Wipe erases the secrets of an output; nil if it has none.
+	Wipe func(out any)
 	// New returns an empty input.
 	New func() any
 	// Do performs the operation for a caller who may.

@@ -299,7 +299,6 @@ func looks(t *testing.T, s *trenttest.Server, p *tab) {
 	p.press("Save")
 	p.see("Multi-Region primary")
 	p.do("come again", chromedp.Reload())
-	p.signIn(s, s.AccessKeyID, s.Secret)
 	p.see("Multi-Region primary")
 	p.press("Columns")
 	p.tick("Regions")

@@ -49,7 +49,9 @@ func TestDemo(t *testing.T) {
 	p.see("No recovery key is registered")
 	p.show("overview")
 
+	p.reload()
 	p.press("Review the deletion")
+	p.reload()
 	p.see("It is still called")
 	p.see("by nightly-export (GenerateDataKey")
 	p.show("key")
@@ -62,6 +64,7 @@ func TestDemo(t *testing.T) {
 	p.show("trail")
 	p.press("Trent")
 	p.press("See denied calls")
+	p.reload()
 	p.press("Why?")
 	p.see("None of erin's IAM policies allows this")
 	p.show("why")
@@ -74,6 +77,7 @@ func TestDemo(t *testing.T) {
 	p.see("Recent activity")
 	p.accessible()
 	p.press("Search it in the audit log")
+	p.reload()
 	p.await("Search", "erin Encrypt invoices OK")
 
 	p.press("Keys")

@@ -150,9 +150,11 @@ func TestSignInWithProvider(t *testing.T) {
 	as("ann")
 	p.see("staff/ann@example.com")
 	p.see("Create a key") // the page that she had asked for
-	if left := eval[string](p, "location.search + JSON.stringify({...sessionStorage}) + JSON.stringify({...localStorage})"); left != "{}{}" {
+	if left := eval[string](p, "location.search + JSON.stringify({...sessionStorage}) + Object.keys(JSON.parse(localStorage['trent-console']))"); left != "{}active" {
 		t.Errorf("the browser keeps %s", left)
 	}
+	p.reload()
+	p.see("staff/ann@example.com")
 	p.press("Keys")
 	p.see("No keys yet")
 	p.open(n.url + "/console/?state=stolen&code=stolen")

@@ -27,6 +27,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/soft"
+	"github.com/trentkms/trent/internal/consolesession"
 	"github.com/trentkms/trent/internal/continuous"
 	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
@@ -224,7 +225,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 		Service: n.service, Audit: n.audit, Logger: log, Metrics: m,
 		MaxInFlight: cfg.Limits.MaxInFlight, Timeout: cfg.Limits.Timeout, Limits: n.limits.Limits,
 		Quotas: cfg.Limits.Quotas, Lessor: lessor{n.members}, Operator: &api.OperatorAPI{Handler: n.adminHandler(), TrustRoot: cfg.Dev},
-		Services: n.auditAPIs(), FindRecords: n.findOwn, Usage: n.usage,
+		Services: append(n.auditAPIs(), consolesession.API(n.service)), FindRecords: n.findOwn, Usage: n.usage,
 		PassOn: cfg.Dev || cfg.Federation != nil && cfg.Federation.OneEndpoint,
 	})
 	n.proxy = n.openProxy()

@@ -1,6 +1,7 @@
 // The APIs of the node that has served this page, called with the credentials of the person who has signed in.
 
-import { narrowed, sign, signerOf } from './sigv4.js';
+import { dropSession, keepSession, keptSession } from './saved.js';
+import { narrowed, sign, signerOf, signerWith } from './sigv4.js';
 import { parse } from './xml.js';
 
 /** @typedef {import('./sigv4.js').Signer} Signer */
@@ -31,7 +32,8 @@ export class ServiceError extends Error {
 /**
  * @typedef {object} Session
  * @property {Signer} signer
- * @property {Signer} identities signs for IAM, which refuses sessions of users without a second factor
+ * @property {Signer} [original] signs for IAM with what the user signed in with. It is never stored, so only that tab has it
+ * @property {boolean} kept whether it is a console session, which the browser stores and the node can revoke
  * @property {number} expires in milliseconds
  * @property {string} arn
  * @property {string} account
@@ -57,11 +59,59 @@ export const current = () => session;
 /** @param {(reason: string) => void} f */
 export const whenEnded = (f) => { onEnd = f; };
 
-/** @param {string} reason */
-export function end(reason) {
+/** Tells the other tabs which session has ended. */
+const tabs = new BroadcastChannel('trent-console');
+tabs.onmessage = ({ data }) => data === session?.signer.accessKeyId && end('You were signed out in another tab.');
+
+/**
+ * Forgets the session in all tabs.
+ * @param {string} reason
+ */
+export async function end(reason) {
   if (!session) return;
+  const { accessKeyId } = session.signer;
   session = null;
+  await dropSession(accessKeyId);
+  tabs.postMessage(accessKeyId);
   onEnd(reason);
+}
+
+/**
+ * Calls an operation on console sessions.
+ * @param {Signer} signer
+ * @param {string} operation
+ */
+async function sessions(signer, operation) {
+  const answer = await send(signer, 'sts', 'POST', '/', { 'content-type': 'application/x-amz-json-1.1', 'x-amz-target': `TrentConsole.${operation}` }, '{}');
+  const out = await answer.json().catch(() => ({}));
+  if (answer.ok) return out;
+  throw new ServiceError(String(out.__type ?? ''), out.message ?? out.Message ?? '', answer.status);
+}
+
+/**
+ * @param {Signer} signer of a console session
+ * @returns {Promise<boolean>} whether the node no longer accepts it
+ */
+const revoke = (signer) => sessions(signer, 'RevokeConsoleSession').then(() => true, (error) => Boolean(error.ended));
+
+/**
+ * Revokes the session at the node and forgets it.
+ * @param {string} reason
+ */
+export async function signOut(reason) {
+  const was = session;
+  if (!was) return;
+  await dropSession(was.signer.accessKeyId); // first, in case the tab is closed while the node is slow
+  const revoked = !was.kept || await revoke(was.signer);
+  if (session === was) await end(revoked ? reason : `${reason} This browser has deleted the session, but the node could not revoke it. It expires within an hour.`);
+}
+
+/** Continues the stored session, if there is one. The node checks it with the first call. */
+export async function resume() {
+  const kept = await keptSession();
+  if (kept && kept.expires <= now()) await dropSession(kept.accessKeyId);
+  else if (kept) session = { signer: signerWith(kept), kept: true, expires: kept.expires, arn: kept.arn, account: kept.account };
+  return Boolean(session);
 }
 
 const unreachable = () => new ServiceError('unreachable', 'The node does not answer. If it was stopped, start it; the console then continues where you are.', 0);
@@ -210,7 +260,11 @@ async function result(action, answer) {
  * @param {string} action
  * @param {object} [input]
  */
-export const iam = async (action, input = {}) => query(signedIn().identities, 'iam', action, input);
+export async function iam(action, input = {}) {
+  const { signer, original = signer, kept } = signedIn();
+  // A console session may not make every change.
+  return query(kept && /^(Get|List)/.test(action) ? signer : original, 'iam', action, input);
+}
 
 /**
  * Calls the operator API.
@@ -232,22 +286,32 @@ export function checkBrowser() {
 }
 
 /**
- * Signs in. A long-term key is exchanged for a session at once; the part of it that is kept can sign only for IAM, until tomorrow.
+ * Signs in. The credentials are exchanged for a console session at once. What stays of them, in memory, can sign only for IAM.
  * @param {{accessKeyId: string, secretAccessKey: string, sessionToken?: string, expiration?: string}} given
  */
 export async function signIn({ accessKeyId, secretAccessKey, sessionToken, expiration }) {
   checkBrowser();
-  let signer = await signerOf(accessKeyId, secretAccessKey, sessionToken || undefined);
-  let identities = signer;
-  let expires = expiration ? Date.parse(expiration) : now() + 12 * 3_600_000;
-  if (!sessionToken) {
-    identities = await narrowed(signer, node.region, 'iam', now());
-    const { Credentials: c } = await query(signer, 'sts', 'GetSessionToken', {});
-    signer = await signerOf(c.AccessKeyId, c.SecretAccessKey, c.SessionToken);
-    expires = Date.parse(c.Expiration);
+  const given = await signerOf(accessKeyId, secretAccessKey, sessionToken || undefined);
+  const { Arn: arn, Account: account } = await query(given, 'sts', 'GetCallerIdentity', {});
+  const original = signerWith(await narrowed(given, node.region, ['iam'], now()));
+  /** @param {{AccessKeyId: string, SecretAccessKey: string, SessionToken: string}} c */
+  const signerFor = (c) => signerOf(c.AccessKeyId, c.SecretAccessKey, c.SessionToken);
+  // Without a console session, as during an upgrade, nothing is stored and the sign-in lasts until the page is left.
+  const made = await sessions(given, 'CreateConsoleSession').catch(() => null);
+  const kept = made ? { ...await narrowed(await signerFor(made), node.region, ['kms', 'iam', 'sts', 'cloudtrail', 'trent'], now()), expires: made.Expiration * 1000, arn, account } : undefined;
+  const replaced = await keepSession(kept);
+  if (replaced) {
+    tabs.postMessage(replaced.accessKeyId);
+    await revoke(signerWith(replaced));
   }
-  const who = await query(signer, 'sts', 'GetCallerIdentity', {});
-  session = { signer, identities, expires, arn: who.Arn, account: who.Account };
+  if (kept) {
+    session = { signer: signerWith(kept), original, kept: true, expires: kept.expires, arn, account };
+  } else if (sessionToken) {
+    session = { signer: given, original, kept: false, expires: expiration ? Date.parse(expiration) : now() + 12 * 3_600_000, arn, account };
+  } else {
+    const { Credentials: c } = await query(given, 'sts', 'GetSessionToken', {});
+    session = { signer: await signerFor(c), original, kept: false, expires: Date.parse(c.Expiration), arn, account };
+  }
 }
 
 /**

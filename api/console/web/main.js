@@ -12,6 +12,7 @@ import { forgetNames } from './names.js';
 import { leaveFor, returned } from './oidc.js';
 import { overview } from './overview.js';
 import { region } from './region.js';
+import { like, liked } from './saved.js';
 import { search } from './search.js';
 import { stores } from './stores.js';
 import { trail } from './trail.js';
@@ -47,7 +48,7 @@ function frame() {
       h('span', { class: 'where' }, client.node.region),
       h('button', { type: 'button', class: 'find', 'aria-label': 'Search everything', 'aria-keyshortcuts': '/ Control+K', onclick: find }, icon('search'), h('span', null, 'Search'), h('kbd', null, '/')),
       h('span', { class: 'who', title: who.arn }, own(who.arn.replace(/^.*:(?:assumed-role\/)?/, '')), h('small', null, who.account)),
-      h('button', { type: 'button', class: 'plain', 'aria-label': 'Sign out', title: 'Sign out', onclick: async () => await discard() && client.end('You are signed out.') }, icon('out'))),
+      h('button', { type: 'button', class: 'plain', 'aria-label': 'Sign out', title: 'Sign out', onclick: async () => await discard() && client.signOut('You are signed out.') }, icon('out'))),
     menu, main, draftBar);
   draftsFor(who.arn);
 }
@@ -136,7 +137,7 @@ function door(reason) {
   }, h('span', null, 'Sign in with ', own(name))));
   fill(app, h('main', { class: 'door' }, h('img', { src: 'icon.svg', alt: '', width: 48, height: 48 }), h('h1', null, 'Sign in to Trent'),
     h('p', null, `Region ${client.node.region}`), problem, ways, ways.length ? h('details', null, h('summary', null, 'With an access key'), form) : form,
-    h('p', { class: 'fine' }, 'You are signed in only in this tab, until you close it or have been away for half an hour.'),
+    h('p', { class: 'fine' }, 'You stay signed in, in all tabs of this browser, for up to an hour. On a shared computer, sign out when you leave.'),
     client.node.tokens && h('p', { class: 'fine' }, 'trent dev prints an address that signs you in; the keys are in env.sh in its data directory.')));
   (ways[0] ?? id).focus();
 }
@@ -151,14 +152,23 @@ function enter() {
   awake();
 }
 
-let last = Date.now();
-const awake = () => { last = Date.now(); };
+let last = 0;
+
+/** Notes that the user is there, for the other tabs too. */
+function awake() {
+  if (!client.current() || Date.now() - last < 10_000) return;
+  last = Date.now();
+  like('active', last);
+}
+
+const away = () => Date.now() - Math.max(last, liked('active', 0)) > idle;
+const endIdle = () => client.signOut('You were away for half an hour, so the session was ended.');
 
 setInterval(() => {
   const session = client.current();
   if (!session) return;
-  if (Date.now() - last > idle) client.end('You were away for half an hour, so the session was ended.');
-  else if (client.now() > session.expires) client.end('Your session has ended. Sign in to continue where you were.');
+  if (client.now() > session.expires) client.end('Your session has ended. Sign in to continue where you were.');
+  else if (away()) endIdle();
 }, 5_000);
 
 async function start() {
@@ -168,7 +178,10 @@ async function start() {
     await client.meet();
     client.checkBrowser();
     if (token) await client.signInByToken(token);
-    else if (!await returned()) return door();
+    else if (!await returned()) {
+      if (!await client.resume()) return door();
+      if (away()) return endIdle();
+    }
     return enter();
   } catch (error) {
     door();

@@ -56,26 +56,38 @@ export async function signerOf(accessKeyId, secret, sessionToken) {
 }
 
 /**
- * Narrows a signer to one service and region, for the day of a time and the next day: the result cannot sign anything else.
+ * Signing keys for some services of one region and for two days. They can sign nothing else, and no script can read them.
+ * @typedef {{accessKeyId: string, sessionToken?: string, keys: Map<string, CryptoKey>}} Narrowed
+ */
+
+/**
  * @param {Signer} signer
  * @param {string} region
- * @param {string} service
+ * @param {string[]} services
  * @param {number} now in milliseconds
- * @returns {Promise<Signer>}
+ * @returns {Promise<Narrowed>}
  */
-export async function narrowed(signer, region, service, now) {
-  /** @type {Map<string, CryptoKey>} */
+export async function narrowed({ accessKeyId, sessionToken, keyFor }, region, services, now) {
   const keys = new Map();
-  for (const day of [dayOf(now), dayOf(now + 86_400_000)]) keys.set(day, await signer.keyFor(day, region, service));
-  return {
-    accessKeyId: signer.accessKeyId,
-    async keyFor(day, forRegion, forService) {
-      const key = keys.get(day);
-      if (!key || forRegion !== region || forService !== service) throw new Error('These credentials have ended. Sign in again.');
-      return key;
-    },
-  };
+  for (const day of [dayOf(now), dayOf(now + 86_400_000)]) {
+    for (const service of services) keys.set([day, region, service].join('/'), await keyFor(day, region, service));
+  }
+  return { accessKeyId, sessionToken, keys };
 }
+
+/**
+ * @param {Narrowed} narrow
+ * @returns {Signer}
+ */
+export const signerWith = ({ accessKeyId, sessionToken, keys }) => ({
+  accessKeyId,
+  sessionToken,
+  async keyFor(...scope) {
+    const key = keys.get(scope.join('/'));
+    if (!key) throw new Error('These credentials have ended. Sign in again.');
+    return key;
+  },
+});
 
 /** @param {string} value */
 const encode = (value) => encodeURIComponent(value).replace(/[!'()*]/g, (c) => '%' + c.charCodeAt(0).toString(16).toUpperCase());
