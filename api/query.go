@@ -181,7 +181,8 @@ func (x *queryExchange) admitSession(c *region.Call) error {
 			// Credentials of GetSessionToken without a second factor are not for IAM.
 			return authn.Fault(sigv4.UnrecognizedClient())
 		}
-	case x.op.Name == "CreateAccessKey", x.op.Name == "UploadSigningCertificate", x.op.Name == "AssumeRole":
+	case x.op.Name == "CreateAccessKey", x.op.Name == "UploadSigningCertificate", x.op.Name == "CreateServiceSpecificCredential",
+		x.op.Name == "AssumeRole":
 		// These credentials would outlast the session's revocation.
 		return iamfault.AccessDenied("A console session cannot create credentials. Sign in again, and do it before you reload the page.")
 	case x.op.Write && c.State.Home() != nil:

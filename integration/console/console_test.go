@@ -292,7 +292,7 @@ func looks(t *testing.T, s *trenttest.Server, p *tab) {
 	p.press("Region")
 	p.see("Healthy, but not redundant")
 	p.see("On-demand rotations per KMS key 1 25")
-	p.see("trent operator step-down")
+	p.see("trent operator rotate-domain-key --socket /")
 	p.press("Keys")
 	p.press("Columns")
 	p.tick("Regions")

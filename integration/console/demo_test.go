@@ -92,7 +92,7 @@ func TestDemo(t *testing.T) {
 	p.show("access")
 	p.press("Region")
 	p.see("Quotas")
-	p.show("region")
+	p.accessible()
 	dark := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}}
 	if _, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, dark); err != nil {
 		t.Fatal(err)

@@ -58,7 +58,7 @@ export function histogram({ Points: points, Period: period }, zoom) {
   /** @param {typeof points} some */
   const sum = (some) => fill(legend,
     series.map((s) => h('span', null, h('i', { class: s.kind }), h('strong', null, number(some.reduce((n, p) => n + s.of(p), 0))), ` ${s.name.toLowerCase()}`)),
-    h('span', { class: 'quiet' }, some === points ? `per ${step}` : `from ${label(some[0].Time)}`));
+    h('span', { class: 'quiet' }, some === points ? `One bar per ${step}` : `from ${label(some[0].Time)}`));
   let start = -1;
   /** @param {PointerEvent} event */
   const range = (event) => {

@@ -28,8 +28,9 @@ export const region = () => h('div', null, head('Region', `${node.region}, serve
   return [
     summary(members, problemsOf(members, { nodes, silent })),
     card('Nodes', table('Nodes', ['Node', 'Role', 'Behind by', 'HSM', 'Free space', 'Version'], members.map((/** @type {any} */ m) => row(m, told.get(m.id), status))),
-      commands(['Let another node join', 'trent operator join-token create'], ['Hand leadership to another node', 'trent operator step-down'], ['Remove a node for good', 'trent operator remove NODE'],
-        ['Collect the information for a bug report', 'trent operator debug bundle FILE.tar.gz'])),
+      // A single node of trent dev has no cluster port.
+      !(node.socket && members.length === 1) && commands(['Let another node join', 'trent operator join-token create'], ['Hand leadership to another node', 'trent operator step-down'], ['Remove a node for good', 'trent operator remove NODE']),
+      commands(['Collect the information for a bug report', 'trent operator debug bundle FILE.tar.gz'])),
     h('div', { class: 'cards' }, card('Before production', risks(status, true)),
       part('Domain key', '/v1/recovery-keys', (keys) => [facts([
         ['In use', `version ${status.domainKey}`], status.rotation && ['Rotation', own(status.rotation.phase)],
@@ -52,7 +53,10 @@ const commands = (...all) => h('div', { class: 'commands' }, all.map(([does, lin
  * @param {string} path
  * @param {(answer: any) => Child} view
  */
-const part = (title, path, view) => card(title, later(async () => view(await operator(path))));
+const part = (title, path, view) => card(title, later(() => operator(path).then(view, (error) => {
+  if (/no cluster block/.test(error.message)) return h('p', { class: 'none' }, 'None: this node has no cluster block in its configuration.');
+  throw error;
+})));
 
 /** @param {any} m a member that does not answer */
 function unreachable(m) {

@@ -19,7 +19,7 @@ export function whyRefused(record) {
     const allowed = why.Today.Answer === 'Yes';
     return [facts([['Who', principalLink(record.userIdentity?.arn ?? why.Principal?.Arn ?? '')], ['Tried', own(actionNames([why.Action]))],
       ['On', key ? keyLink(why.Resource) : own(why.Resource)], ['When', time(why.EventTime)]]),
-    h('div', { class: `notice ${allowed ? 'good' : 'bad'}` }, allowed && 'It would be allowed now. ', own(why.Today.Text.replace(/^(none|neither|denied|no|the|allowed|only) /, (start) => start[0].toUpperCase() + start.slice(1)))), statements(why.Today),
+    h('div', { class: `notice ${allowed ? 'good' : 'bad'}` }, allowed && 'It would be allowed now. ', own(String(why.Today.Text).replace(/^(yes|no): /, '').replace(/^(none|neither|denied|no|the|allowed|only) /, (start) => start[0].toUpperCase() + start.slice(1)))), statements(why.Today),
     why.Changed !== 'No' && h('div', null, h('p', { class: 'quiet' }, `This is by today’s policies, which ${why.Changed === 'Yes' ? 'have' : 'may have'} changed since the call.`),
       h('ul', null, (why.Changes ?? []).map((/** @type {any} */ c) => h('li', null, own(c.EventName), ' by ', principalLink(c.By), ', ', time(c.EventTime))))),
     recorded, key && !allowed && /:(user|role)\//.test(who) && button('Give access', async () => {
