@@ -60,7 +60,7 @@ func TestClients(t *testing.T) {
 			}
 			dir := t.TempDir()
 			programs := filepath.Join(root, "integration/clients/programs")
-			for _, name := range []string{"go.mod", "go.sum", "node_modules"} {
+			for _, name := range []string{"go.mod", "go.sum", "node_modules", "ceph.sh", "mongocrypt.py"} {
 				if err := os.Symlink(filepath.Join(programs, name), filepath.Join(dir, name)); err != nil {
 					t.Fatal(err)
 				}
@@ -86,6 +86,9 @@ func devFlags(blocks [][]string) []string {
 	for _, b := range blocks {
 		if strings.Contains(b[1], "start the node with --vault") {
 			return []string{"--vault"}
+		}
+		if strings.Contains(b[1], "trent-data/kmip") {
+			return []string{"--kmip", "--kmip-listen", "127.0.0.1:0"}
 		}
 	}
 	return nil
