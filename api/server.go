@@ -22,6 +22,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/authn"
 	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/rpccbor"
 	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
 )
@@ -147,6 +148,9 @@ func (s *Server) HandlerVia(via *Endpoint) http.Handler {
 	r.Path("/").Methods(http.MethodPost).Handler(d)
 	r.Path("/").Methods(http.MethodGet).MatcherFunc(func(r *http.Request, _ *mux.RouteMatch) bool { return isQuery(r) }).
 		HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serveQuery(w, r, via) })
+	r.PathPrefix(rpccbor.PathPrefix).Methods(http.MethodPost).
+		MatcherFunc(func(r *http.Request, _ *mux.RouteMatch) bool { return s.compatibleOf(r) != nil }).
+		HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serveCompatible(w, r, via) })
 	if s.operator != nil {
 		r.PathPrefix(OperatorPrefix + "/").
 			HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serveOperator(w, r, via) })
@@ -210,6 +214,10 @@ func unknownPath(w http.ResponseWriter, r *http.Request) {
 // serve answers one call.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, via *Endpoint) {
 	if media := firstOf(r.Header, "Content-Type"); !isJSON11(media) {
+		if s.compatibleOf(r) != nil {
+			s.serveCompatible(w, r, via)
+			return
+		}
 		if isForm(media) || isQuery(r) {
 			s.serveQuery(w, r, via)
 			return

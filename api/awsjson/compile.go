@@ -250,6 +250,8 @@ func leaf(t reflect.Type) kind {
 		return kindInt
 	case reflect.Uint64:
 		return kindUint
+	case reflect.Float64:
+		return kindFloat
 	}
 	return 0
 }

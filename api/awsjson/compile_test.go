@@ -103,7 +103,7 @@ func TestCompileRefuses(t *testing.T) {
 			A map[string]string `wire:"A"`
 		}{}},
 		{"no form on the wire", struct {
-			A float64 `wire:"A"`
+			A float32 `wire:"A"`
 		}{}},
 		{"contains itself", recursive{}},
 		{"drop the flag", struct {

@@ -85,6 +85,8 @@ func (e encoder) value(b []byte, n *node, v reflect.Value) []byte {
 		return strconv.AppendInt(b, v.Int(), 10)
 	case kindUint:
 		return strconv.AppendUint(b, v.Uint(), 10)
+	case kindFloat:
+		return strconv.AppendFloat(b, v.Float(), 'f', -1, 64)
 	case kindTime:
 		return e.time(b, *v.Addr().Interface().(*time.Time))
 	case kindBlob:

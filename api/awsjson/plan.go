@@ -12,8 +12,9 @@ type kind uint8
 const (
 	kindString kind = iota + 1 // string and named string types
 	kindBool
-	kindInt  // int32, int64
-	kindUint // uint64
+	kindInt   // int32, int64
+	kindUint  // uint64
+	kindFloat // float64, finite
 	kindTime
 	kindBlob
 	kindSecretBlob // base64 on the wire
@@ -26,7 +27,7 @@ const (
 // kindNames name a kind in messages of SerializationErrors and in Member.Kind.
 var kindNames = [...]string{
 	kindString: "String", kindBool: "Boolean", kindInt: "Integer", kindUint: "Integer", kindTime: "Timestamp", kindBlob: "Blob",
-	kindSecretBlob: "Blob", kindSecretText: "String", kindContext: "Map", kindStruct: "Structure", kindList: "List",
+	kindSecretBlob: "Blob", kindSecretText: "String", kindContext: "Map", kindFloat: "Double", kindStruct: "Structure", kindList: "List",
 }
 
 // node says how one value is read, checked and written. Immutable after Compile.

@@ -15,8 +15,8 @@ func (d *decoder) scalar(n *node, v reflect.Value) bool {
 	switch n.kind {
 	case kindBool:
 		return d.boolean(v)
-	case kindInt, kindUint:
-		return d.integer(n.kind, v)
+	case kindInt, kindUint, kindFloat:
+		return d.numeric(n.kind, v)
 	case kindTime:
 		return d.timestamp(v.Addr().Interface().(*time.Time))
 	}
@@ -119,8 +119,8 @@ func (d *decoder) boolean(v reflect.Value) bool {
 	return d.mismatch(kindBool)
 }
 
-// integer reads a number without fraction or exponent that fits the Go type.
-func (d *decoder) integer(k kind, v reflect.Value) bool {
+// numeric reads a number that fits the Go type; an integer has no fraction or exponent.
+func (d *decoder) numeric(k kind, v reflect.Value) bool {
 	if c := d.next(); c != '-' && (c < '0' || c > '9') {
 		return d.mismatch(k)
 	}
@@ -130,11 +130,16 @@ func (d *decoder) integer(k kind, v reflect.Value) bool {
 		return false
 	}
 	var err error
-	if k == kindUint {
+	switch k {
+	case kindFloat:
+		var f float64
+		f, err = strconv.ParseFloat(string(raw), 64)
+		v.SetFloat(f)
+	case kindUint:
 		var u uint64
 		u, err = strconv.ParseUint(string(raw), 10, 64)
 		v.SetUint(u)
-	} else {
+	default:
 		var i int64
 		i, err = strconv.ParseInt(string(raw), 10, v.Type().Bits())
 		v.SetInt(i)

@@ -21,6 +21,15 @@ type API struct {
 	Rate float64
 	// Operations are the operations by name.
 	Operations map[string]*Operation
+	// Query is set for a service that speaks Query, JSON 1.0 and RPCv2 CBOR instead of JSON 1.1.
+	Query *Query
+}
+
+// Query describes a service that began with the Query protocol, and has kept its error codes.
+type Query struct {
+	Version, Namespace string
+	// Shapes are the names that errors have in the newer protocols, by their codes, where they differ.
+	Shapes map[string]string
 }
 
 // Operation is one operation. It reads; changes go through package region.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/region/shape"
@@ -19,7 +20,7 @@ import (
 const (
 	maxParameters = 1000
 	maxItems      = 200 // of one list
-	maxDepth      = 4
+	maxDepth      = 6
 )
 
 // Form is a decoded request body.
@@ -126,7 +127,10 @@ func (f *Form) object(prefix string, t reflect.Type, depth int) (map[string]any,
 	return object, nil
 }
 
-var secretType = reflect.TypeFor[shape.Secret]()
+var (
+	secretType = reflect.TypeFor[shape.Secret]()
+	timeType   = reflect.TypeFor[time.Time]()
+)
 
 // value renders one parameter, nil if it is absent.
 func (f *Form) value(name string, t reflect.Type, depth int) (any, error) {
@@ -144,7 +148,7 @@ func (f *Form) value(name string, t reflect.Type, depth int) (any, error) {
 	case t.Kind() == reflect.Pointer:
 		t = t.Elem()
 	}
-	if t.Kind() == reflect.Struct {
+	if t.Kind() == reflect.Struct && t != timeType {
 		if !f.has(name) {
 			return nil, nil
 		}
@@ -159,6 +163,11 @@ func (f *Form) value(name string, t reflect.Type, depth int) (any, error) {
 
 func scalar(name, text string, t reflect.Type) (any, error) {
 	switch t.Kind() {
+	case reflect.Struct:
+		if at, err := time.Parse(time.RFC3339, text); err == nil {
+			return float64(at.UnixMilli()) / 1000, nil
+		}
+		return nil, &ErrForm{fmt.Sprintf("The parameter %s has the value %q, which is no time in ISO 8601.", name, text)}
 	case reflect.Bool:
 		if b, err := strconv.ParseBool(strings.ToLower(text)); err == nil {
 			return b, nil

@@ -165,6 +165,8 @@ func (e *encoder) compound(name string, v reflect.Value, t reflect.Type) {
 		e.text(name, strconv.FormatBool(v.Bool()))
 	case reflect.Int32, reflect.Int64:
 		e.text(name, strconv.FormatInt(v.Int(), 10))
+	case reflect.Float64:
+		e.text(name, strconv.FormatFloat(v.Float(), 'f', -1, 64))
 	case reflect.Pointer:
 		if !v.IsNil() {
 			e.value(name, v.Elem())

@@ -20,7 +20,7 @@ func TestNestedMembers(t *testing.T) {
 		} `wire:",inline"`
 	}
 	for body, want := range map[string]string{
-		"Plain=a&-=b&=c": "{}", "List.member.1=x": "The parameter List.member.1 ", "N.N.N.N=": `{"N":{"N":{"N":{"N":{}}}}}`, "N.N.N.N.N=": "query: structures are nested too deeply",
+		"Plain=a&-=b&=c": "{}", "List.member.1=x": "The parameter List.member.1 ", "N.N.N.N.N.N=": `{"N":{"N":{"N":{"N":{"N":{"N":{}}}}}}}`, "N.N.N.N.N.N.N=": "query: structures are nested too deeply",
 	} {
 		f, err := query.ParseForm([]byte(body))
 		if err != nil {

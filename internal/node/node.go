@@ -225,7 +225,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 		Service: n.service, Audit: n.audit, Logger: log, Metrics: m,
 		MaxInFlight: cfg.Limits.MaxInFlight, Timeout: cfg.Limits.Timeout, Limits: n.limits.Limits,
 		Quotas: cfg.Limits.Quotas, Lessor: lessor{n.members}, Operator: &api.OperatorAPI{Handler: n.adminHandler(), TrustRoot: cfg.Dev},
-		Services: append(n.auditAPIs(), consolesession.API(n.service)), FindRecords: n.findOwn, Usage: n.usage,
+		Services: append(n.services(), consolesession.API(n.service)), FindRecords: n.findOwn, Usage: n.usage,
 		PassOn: cfg.Dev || cfg.Federation != nil && cfg.Federation.OneEndpoint,
 	})
 	n.proxy = n.openProxy()

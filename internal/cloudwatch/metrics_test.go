@@ -1,0 +1,83 @@
+package cloudwatch
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/internal/usage"
+	"github.com/trentkms/trent/region"
+)
+
+var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+
+// TestLinear compares with taking each sample.
+func TestLinear(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	moment := func() time.Time { return noon.Add(time.Duration(random.IntN(240)) * 30 * time.Second) }
+	value := func(t time.Time) float64 { return 1e5 - t.Sub(noon).Seconds() }
+	for range 2000 {
+		w, err := newWindow(moment(), moment(), 60*(1+random.Int32N(20)))
+		if err != nil {
+			continue
+		}
+		first, last := moment(), moment()
+		var want []point
+		for at := first; !at.After(last) && at.Before(w.to); at = at.Add(time.Minute) {
+			if at.Before(w.from) {
+				continue
+			}
+			if len(want) == 0 || !want[len(want)-1].at.Equal(w.start(at)) {
+				want = append(want, point{at: w.start(at), max: value(at)})
+			}
+			p := &want[len(want)-1]
+			p.count, p.sum, p.min = p.count+1, p.sum+value(at), value(at)
+		}
+		if diff := cmp.Diff(want, linear("", w, first, last, value).points, cmp.AllowUnexported(point{})); diff != "" {
+			t.Fatalf("linear in %v from %v to %v (-want +got):\n%s", w, first, last, diff)
+		}
+	}
+}
+
+func TestGapsAndPages(t *testing.T) {
+	var gaps []audit.Gap
+	g := &Region{Operations: []string{"Decrypt"}, Usage: func(_ context.Context, q usage.Query) *usage.Report {
+		r := &usage.Report{Points: make([]usage.Counts, q.To.Sub(q.From)/q.Period), Gaps: gaps}
+		for i := range r.Points {
+			r.Points[i][usage.Denied] = uint64(i + 1)
+		}
+		return r
+	}}
+	c, m := &region.Call{Now: noon, Caller: &region.Caller{Account: "111122223333"}}, callMetric("Decrypt")
+	stat := &metricStat{Metric: m, Period: 120, Stat: "Sum"}
+	in := &getDataInput{Queries: []dataQuery{{ID: "a", Stat: stat}, {ID: "b", Stat: stat}}, Start: noon.Add(-5 * time.Minute), End: noon}
+	in.MaxPoints.Value, in.MaxPoints.Set = 2, true
+	got := map[string][]float64{}
+	for more := true; more; {
+		out, err := g.getMetricData(t.Context(), c, in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range out.Results {
+			got[r.ID] = append(got[r.ID], r.Values...)
+		}
+		in.NextToken, more = out.NextToken, out.NextToken.Set
+	}
+	if diff := cmp.Diff(map[string][]float64{"a": {5, 7, 3}, "b": {5, 7, 3}}, got); diff != "" {
+		t.Errorf("GetMetricData in pages (-want +got):\n%s", diff)
+	}
+
+	gaps, in.MaxPoints.Set = []audit.Gap{{Reason: audit.GapUnreachable, Node: "n2"}}, false
+	if out, err := g.getMetricData(t.Context(), c, in); err != nil || out.Results[0].Status != "PartialData" {
+		t.Errorf("GetMetricData with a silent node = %+v, %v; want PartialData", out, err)
+	}
+	_, err := g.getMetricStatistics(t.Context(), c, &getStatisticsInput{Metric: m, Start: in.Start, End: in.End, Period: 60, Statistics: []string{"Sum"}})
+	if !errors.Is(err, errSilentNode) {
+		t.Errorf("GetMetricStatistics with a silent node = %v, want %v", err, errSilentNode)
+	}
+}
