@@ -23,6 +23,7 @@ import (
 	"github.com/trentkms/trent/internal/cli/operatorcmd"
 	"github.com/trentkms/trent/internal/cli/secretcmd"
 	"github.com/trentkms/trent/internal/cli/servercmd"
+	"github.com/trentkms/trent/internal/cli/stackcmd"
 	"github.com/trentkms/trent/internal/cli/vaultcmd"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/terminal"
@@ -42,7 +43,7 @@ func main() {
 func root() *cobra.Command {
 	cmd := cli.Root(devcmd.Command(), servercmd.Command(), operatorcmd.Command(), auditcmd.Command(), iamcmd.Command(),
 		accesscmd.Command(), accesscmd.InventoryCommand(),
-		secretcmd.Command(), kmipcmd.Command(), vaultcmd.Command(), kubecmd.Command(), servercmd.WorkerCommand(), versionCommand())
+		secretcmd.Command(), stackcmd.Command(), kmipcmd.Command(), vaultcmd.Command(), kubecmd.Command(), servercmd.WorkerCommand(), versionCommand())
 	cmd.Version = node.Version
 	cmd.SetVersionTemplate(versionText())
 	return cmd

@@ -250,3 +250,11 @@ func (c *Client) Account(ctx context.Context) (string, error) {
 	err := c.call(ctx, "sts", "2011-06-15", "GetCallerIdentity", nil, &me)
 	return me.Account, err
 }
+
+// Caller returns the account of the credentials and its partition.
+func (c *Client) Caller(ctx context.Context) (account, partition string, err error) {
+	var me struct{ Account, Arn string }
+	err = c.call(ctx, "sts", "2011-06-15", "GetCallerIdentity", nil, &me)
+	partition, _, _ = strings.Cut(strings.TrimPrefix(me.Arn, "arn:"), ":")
+	return me.Account, partition, err
+}
