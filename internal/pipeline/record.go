@@ -74,7 +74,8 @@ func (r *Request) records(buf []byte, out any) [][]byte {
 	return lines
 }
 
-// otherOwners are the other accounts whose keys or role a successful call has used, each once.
+// otherOwners are the other accounts whose keys or role a successful call has used, each once. An owner
+// also learns that a caller whom it allows still needs a key that is pending deletion.
 func (r *Request) otherOwners() (owners []string) {
 	for i := range r.Call.Targets {
 		t, owner := &r.Call.Targets[i], ""
@@ -83,7 +84,8 @@ func (r *Request) otherOwners() (owners []string) {
 		} else if t.Assumed {
 			owner = t.Account
 		}
-		if r.Outcome.Err == nil && owner != "" && owner != r.Call.Caller.Account && !slices.Contains(owners, owner) {
+		told := r.Outcome.Err == nil || r.allowed && r.Outcome.Message == t.ARN+" is pending deletion."
+		if told && owner != "" && owner != r.Call.Caller.Account && !slices.Contains(owners, owner) {
 			owners = append(owners, owner)
 		}
 	}
