@@ -14,9 +14,9 @@ import (
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/authn"
+	"github.com/trentkms/trent/internal/clientcert"
 	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/region"
-	"github.com/trentkms/trent/region/clientcert"
 	regioniam "github.com/trentkms/trent/region/iam"
 )
 

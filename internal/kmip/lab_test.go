@@ -19,12 +19,12 @@ import (
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/internal/clientcert"
 	"github.com/trentkms/trent/internal/iamclient"
 	"github.com/trentkms/trent/internal/kmip/enrol"
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/node/nodetest"
 	"github.com/trentkms/trent/internal/testutil"
-	"github.com/trentkms/trent/region/clientcert"
 )
 
 // lab is a node with a KMIP listener.

@@ -25,10 +25,10 @@ import (
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/cluster/places"
 	"github.com/trentkms/trent/internal/authn"
+	"github.com/trentkms/trent/internal/clientcert"
 	"github.com/trentkms/trent/internal/kmip/ttlv"
 	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/region"
-	"github.com/trentkms/trent/region/clientcert"
 )
 
 // KeyringTag is the tag of a user whose value is the ARN of its keyring.

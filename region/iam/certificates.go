@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/clientcert"
 	"github.com/trentkms/trent/internal/errkind"
 	"github.com/trentkms/trent/region"
-	"github.com/trentkms/trent/region/clientcert"
 	"github.com/trentkms/trent/region/iamfault"
 	"github.com/trentkms/trent/region/shape"
 )

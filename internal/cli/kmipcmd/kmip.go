@@ -20,10 +20,10 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/clientcert"
 	"github.com/trentkms/trent/internal/iamclient"
 	"github.com/trentkms/trent/internal/kmip/enrol"
 	"github.com/trentkms/trent/internal/terminal"
-	"github.com/trentkms/trent/region/clientcert"
 )
 
 // Command returns trent kmip.

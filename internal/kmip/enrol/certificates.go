@@ -20,7 +20,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/textfile"
-	"github.com/trentkms/trent/region/clientcert"
+	"github.com/trentkms/trent/internal/clientcert"
 )
 
 // DefaultDays is how long a new certificate is valid.
