@@ -39,6 +39,7 @@ func (r *Request) recordRefusal(buf []byte) [][]byte {
 	l, record := r.p.limits, r.record(nil)
 	recorded, floods := l.audit.Refusal(r.Tenant, r.principal())
 	if recorded {
+		r.hideAliased(record)
 		line := record.AppendBrief(buf)
 		l.audit.Refused(r.Tenant, r.principal(), len(line))
 		return append(r.room.lines[:0], line)
@@ -49,6 +50,17 @@ func (r *Request) recordRefusal(buf []byte) [][]byte {
 		r.fail(fault.New(fault.ThrottlingException, "Too many calls of this principal were refused. The last error was %s.", r.Outcome.Code))
 	}
 	return nil
+}
+
+// hideAliased removes the keys that a refused call has named by an alias of another account. The
+// caller's account reads the record, and must not learn which aliases exist and what they stand for.
+func (r *Request) hideAliased(record *audit.Record) {
+	reader := record.RecipientAccountID
+	for i := range r.Call.Targets {
+		if t := &r.Call.Targets[i]; t.RequestAlias != "" && reader != "" && t.Account != reader {
+			record.Resources = slices.DeleteFunc(record.Resources, func(res audit.Resource) bool { return res.ARN == t.ARN })
+		}
+	}
 }
 
 const (

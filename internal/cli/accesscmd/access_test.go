@@ -277,6 +277,26 @@ func TestWhy(t *testing.T) {
 	l.run(1, refused("DescribeKey", request{"KeyId": l.key}), "does not have the session policy that refused the call; the other policies say: yes")
 }
 
+func TestRefusalsHideAliasesOfOtherAccounts(t *testing.T) {
+	l := newLab(t)
+	other, err := l.Node.Service().CreateAccount(t.Context(), "444455556666")
+	l.check(err)
+	l.ID, l.Secret = other.AccessKeyID, other.SecretAccessKey
+	l.root = l.client(l.ID, l.Secret)
+	prefix, id, _ := strings.Cut(l.key, "key/")
+	for operation, member := range map[string]string{"Encrypt": "Plaintext", "Decrypt": "CiphertextBlob"} {
+		if err := l.root.KMS(t.Context(), operation, request{"KeyId": prefix + "alias/orders", member: []byte("x")}, nil); err == nil {
+			t.Fatalf("%s by a stranger succeeds", operation)
+		}
+		body, err := l.root.JSON(t.Context(), "cloudtrail", "TrentAudit.SearchEvents", fmt.Appendf(nil, `{"EventName":%q}`, operation))
+		l.check(err)
+		if text := string(body); !strings.Contains(text, "alias/orders") || strings.Contains(text, id) {
+			t.Errorf("the stranger's record of %s is %s, want the alias without the key's ID", operation, text)
+		}
+	}
+	l.run(3, "access why "+l.lastEvent("Encrypt"), "only if the resource's owner allows it", "!"+id)
+}
+
 func TestInventory(t *testing.T) {
 	l := newLab(t)
 	l.kms("EnableKeyRotation", request{"KeyId": l.key})
