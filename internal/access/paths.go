@@ -1,6 +1,7 @@
 package access
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -28,6 +29,8 @@ type paths struct {
 	roles []*role
 	// trusting has the roles by the principals that their trust policies name, "*" among them.
 	trusting map[string][]*role
+	// sessions has the ARNs of the sessions that policies and grants name, by the unique IDs of their roles.
+	sessions map[string][]string
 	// partial says that roles are missing.
 	partial bool
 	// direct tells, by unique ID, whether a user or role has access.
@@ -46,7 +49,7 @@ type role struct {
 
 // newPaths reads the trust policies of the account. Those whom they name become guests.
 func (s *study) newPaths(doc *policy.Policy) *paths {
-	f := &paths{study: s, doc: doc, trusting: map[string][]*role{}, direct: map[string]bool{}}
+	f := &paths{study: s, doc: doc, trusting: map[string][]*role{}, sessions: map[string][]string{}, direct: map[string]bool{}}
 	start, _ := s.call.Work.Spent()
 	for i := range s.call.State.Identities(s.account, fsm.IdentityRole, "") {
 		r := &role{Identity: i, trust: s.stored(policy.TrustPolicy, i.Trust, i.TrustPrincipals)}
@@ -61,6 +64,13 @@ func (s *study) newPaths(doc *policy.Policy) *paths {
 		}
 		for _, name := range names {
 			f.trusting[name] = append(f.trusting[name], r)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.guests)) {
+		if ref, _ := policy.ParsePrincipal(name); ref.Type == policy.SessionPrincipal && ref.Account == s.account {
+			if i := s.FindIdentity(s.call.State, name); i != nil {
+				f.sessions[i.ID] = append(f.sessions[i.ID], name)
+			}
 		}
 	}
 	return f
@@ -111,10 +121,21 @@ func (f *paths) of(p *party) (found []Path, more bool) {
 }
 
 func (f *paths) look(r *role) {
-	if r.party == nil {
-		r.party = f.member(r.Identity)
-		r.opens = f.hasAccess(r.party, f.doc, f.actions...) || len(f.steps(r.party)) > 0
-		r.next = f.assumable(r.party)
+	if r.party != nil {
+		return
+	}
+	as := func(p *party) {
+		r.opens = f.hasAccess(p, f.doc, f.actions...) || len(f.steps(p)) > 0
+		r.next = append(r.next, f.assumable(p)...)
+	}
+	r.party = f.member(r.Identity)
+	as(r.party)
+	// Who assumes a role chooses the session's name, and so gets what is given to that session.
+	for _, name := range f.sessions[r.ID] {
+		if r.opens || f.spent() {
+			break
+		}
+		as(f.guest(name, r.ID))
 	}
 }
 

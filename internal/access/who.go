@@ -70,7 +70,7 @@ var assumptions = []string{
 }
 
 const pathsAssumption = "Indirect access covers chains of this account's roles and single IAM actions, not changed tags or aliases, " +
-	"new identities or what operators can do."
+	"new identities, federation tokens or what operators can do."
 
 // GetKeyAccess tells for each principal and action whether it is allowed on a key.
 func GetKeyAccess(svc *region.Service, _ context.Context, c *region.Call, in *GetKeyAccessInput) (out *GetKeyAccessOutput, err error) {

@@ -191,6 +191,22 @@ func TestWho(t *testing.T) {
 	}
 }
 
+func TestWhoCanBecomeANamedSession(t *testing.T) {
+	l := newLab(t)
+	for _, name := range []string{"policy", "grant", "trust", "none"} {
+		l.user(name)
+		l.role(name, `{"AWS":"IAM:user/`+name+`"}`)
+	}
+	session := func(role string) string { return "arn:aws:sts::" + l.File.Account + ":assumed-role/" + role + "/job" }
+	l.role("reader", `{"AWS":"`+session("trust")+`"}`, allow("kms:Decrypt"))
+	l.kms("PutKeyPolicy", request{"KeyId": l.key, "Policy": l.document(ofRoot, allow("kms:Decrypt")+`,"Principal":{"AWS":"`+session("policy")+`"}`)})
+	l.kms("CreateGrant", request{"KeyId": l.key, "GranteePrincipal": session("grant"), "Operations": []string{"Decrypt"}})
+	l.run(0, "access who alias/orders --action kms:Decrypt",
+		"IAM:user/policy\n  can get access by sts:AssumeRole on IAM:role/policy: yes",
+		"IAM:user/grant\n  can get access by sts:AssumeRole on IAM:role/grant: yes",
+		"IAM:user/trust\n  can get access by sts:AssumeRole on IAM:role/trust, then IAM:role/reader: yes", "!user/none")
+}
+
 func TestDiff(t *testing.T) {
 	l := newLab(t)
 	l.user("bob")
