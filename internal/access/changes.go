@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -56,6 +57,9 @@ func (s *study) bearsOn(q *question, e *event) bool {
 	if e.EventSource == audit.EventSourceKMS {
 		return s.key != nil && has("KeyPolicy", "Grant", "agResource", "Alias") &&
 			(e.EventName == "UpdateAlias" || slices.ContainsFunc(e.Resources, func(r struct{ ARN string }) bool { return r.ARN == s.keyARN }))
+	}
+	if e.EventName == "CreateRole" || e.EventName == "DeleteRole" { // its trust policy comes and goes with it
+		return q.facts.Target.Assumed && strings.EqualFold(e.parameter("roleName"), path.Base(q.Resource.ARN))
 	}
 	if !has("Policy", "Boundary", "Group", "Tag", "Untag", "UpdateUser") {
 		return false

@@ -125,7 +125,10 @@ func (find Find) ExplainRefusal(svc *region.Service, ctx context.Context, c *reg
 	}
 	out := &ExplainRefusalOutput{
 		EventID: e.EventID, EventTime: e.EventTime, Principal: p.Principal, Action: said[1], Resource: e.resource(said[1], said[2]),
-		Message: e.ErrorMessage, Assumptions: []string{"The log has neither session policies nor endpoint policies, so none is considered."},
+		Message: e.ErrorMessage, Assumptions: []string{
+			"The log has neither session policies nor endpoint policies, so none is considered.",
+			"Only the action that was refused is decided again. A call such as ReEncrypt needs others too.",
+		},
 	}
 	q, err := s.replay(p, out)
 	if err != nil {
@@ -151,6 +154,9 @@ func (find Find) ExplainRefusal(svc *region.Service, ctx context.Context, c *reg
 		return nil, err
 	}
 	out.Changed, out.Changes = find.changes(ctx, s, q, e)
+	if out.Changed == "No" && x.Answer == policy.Yes && out.Today.Answer != unknown.Answer {
+		out.Changed = "Unknown" // it was refused then, so the search has missed something
+	}
 	return out, nil
 }
 

@@ -313,6 +313,28 @@ func TestRefusalsHideAliasesOfOtherAccounts(t *testing.T) {
 	l.run(3, "access why "+l.lastEvent("Encrypt"), "only if the resource's owner allows it", "!"+id)
 }
 
+func TestWhySeesRolesComeAndGo(t *testing.T) {
+	l := newLab(t)
+	l.user("ann")
+	l.role("old", `{"AWS":"IAM:root"}`)
+	id, secret := l.accessKey("ann")
+	tokens := sts.New(sts.Options{Region: l.File.Region, BaseEndpoint: &l.URL, Credentials: l.IAM(id, secret).Options().Credentials})
+	nextSecond()
+	why := map[string]string{}
+	for _, role := range []string{"new", "old", "never"} {
+		if _, err := tokens.AssumeRole(t.Context(), &sts.AssumeRoleInput{RoleArn: new(l.expand("IAM:role/" + role)), RoleSessionName: new("job")}); err == nil {
+			t.Fatalf("ann assumes the role %s without permission", role)
+		}
+		why[role] = "access why " + l.lastEvent("AssumeRole")
+	}
+	nextSecond()
+	l.role("new", `{"AWS":"IAM:user/ann"}`)
+	l.iam("DeleteRole", "RoleName", "old")
+	l.run(0, why["new"], "Allowed today: yes", "changed since: yes", "CreateRole by", "!DeleteRole", "Only the action that was refused")
+	l.run(3, why["old"], "changed since: yes", "DeleteRole by", "!CreateRole")
+	l.run(3, why["never"], "changed since: no")
+}
+
 func TestInventory(t *testing.T) {
 	l := newLab(t)
 	l.kms("EnableKeyRotation", request{"KeyId": l.key})
