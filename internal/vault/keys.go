@@ -162,6 +162,9 @@ func createKey(x *exchange) (plan, error) {
 		return plan{}, invalid("only encryption keys can be derived")
 	case k != nil:
 		p := x.kms("DescribeKey", &region.DescribeKeyInput{KeyID: alias}, nil)
+		if derived && !tagged(k, derivedTag) { // or else it would encrypt without a context
+			p.check = fault.New(fault.AlreadyExistsException, "the key exists and is not derived: the tag %s=true makes it so", derivedTag)
+		}
 		if name != "" && k.Spec != string(kind.spec) {
 			p.check = fault.New(fault.AlreadyExistsException, "the key exists with the type %s", typeOf(k))
 		}
@@ -254,8 +257,13 @@ func deleteKey(x *exchange) (plan, error) {
 	}
 	schedule := route{event: "ScheduleKeyDeletion", prepare: func(part *exchange) (plan, error) {
 		p := part.kms("ScheduleKeyDeletion", &region.ScheduleKeyDeletionInput{KeyID: k.ID, PendingWindowInDays: 30}, nil)
-		if now := part.r.Call.State.Key(k.Account, k.ID); now != nil && !tagged(now, deletionTag) {
+		st := part.r.Call.State
+		if now := st.Key(k.Account, k.ID); now != nil && !tagged(now, deletionTag) {
 			p.check = invalid("deletion is not allowed for this key")
+		}
+		// A keyring can have any alias, and Vault's answer has no place for the number of its secrets.
+		if n, has := region.SecretCount(st, k).Get(); has {
+			p.check = invalid("the key is a keyring, and deleting it would erase its secrets (%d): use KMS's ScheduleKeyDeletion", n)
 		}
 		return p, nil
 	}}

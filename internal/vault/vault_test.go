@@ -148,6 +148,10 @@ func TestRefusals(t *testing.T) {
 	admin.want(`PUT secret/data/1 {"data":{"a":"b"}} => 200`)
 	admin.want(`PUT transit/encrypt/other {"plaintext":""} => 200`)
 	admin.want(`PUT transit/keys/app-1 => 204`)
+	admin.want(`PUT transit/keys/app-1 {"derived":true} => 400 is not derived`)
+	for range 2 {
+		admin.want(`PUT transit/keys/derived {"derived":true} => 204`)
+	}
 
 	l.client("wrong").want(`GET sys/health => 200 "initialized":true.*"sealed":false`)
 	l.client("wrong").want(`GET no/such/path => 403 permission denied`)
@@ -190,6 +194,19 @@ func TestRefusals(t *testing.T) {
 	ring := testutil.Must(l.KMS().DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: new("alias/kv/secret")}))(t).KeyMetadata.KeyId
 	testutil.Must(l.KMS().DisableKey(t.Context(), &kms.DisableKeyInput{KeyId: ring}))(t)
 	admin.want(`GET secret/data/1 => 400 is disabled`)
+}
+
+// TestKeyringIsNotDeleted: a keyring whose alias is the name of a transit key, as those of KMIP are, stays.
+func TestKeyringIsNotDeleted(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	admin := l.admin()
+	admin.want(`PUT secret/data/1 {"data":{"a":"b"}} => 200`)
+	ring := testutil.Must(l.KMS().DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: new("alias/kv/secret")}))(t).KeyMetadata.KeyId
+	testutil.Must(l.KMS().CreateAlias(t.Context(), &kms.CreateAliasInput{AliasName: new("alias/kmip/nas"), TargetKeyId: ring}))(t)
+	admin.want(`PUT transit/keys/kmip.nas/config {"deletion_allowed":true} => 204`)
+	admin.want(`DELETE transit/keys/kmip.nas => 400 erase its secrets \(1\)`)
+	admin.want(`GET secret/data/1 => 200`)
 }
 
 // TestPublishedFormat opens a long ciphertext as docs/cryptography.md says, with KMS and AES-GCM alone.
