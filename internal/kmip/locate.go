@@ -79,10 +79,14 @@ func (c *call) matches(f *filter, a attribute) bool {
 	case a.Type != secrets.Structure:
 		return a.Value == f.Value
 	}
+	steps := len(a.Value)/16 + 1
+	if !c.request.Work.Spend(steps) { // for decoding it, which a filter without members causes too
+		return false
+	}
 	have := valueOf(a)
 	for want := range f.value.Members() {
 		got := have.Get(want.Tag)
-		if !c.request.Work.Spend(len(a.Value)/16+1) || got.Type != want.Type || !bytes.Equal(got.Value, want.Value) {
+		if !c.request.Work.Spend(steps) || got.Type != want.Type || !bytes.Equal(got.Value, want.Value) {
 			return false
 		}
 	}
