@@ -117,6 +117,11 @@ func (name resources) get(_ context.Context, c *region.Call, in *getResourcesInp
 	if in.ExcludeCompliant.Value || len(in.Types) > 0 && !slices.Contains(in.Types, "kms") && !slices.Contains(in.Types, "kms:key") {
 		return out, nil
 	}
+	if len(in.TagFilters) > 0 { // all tags of the account may be read
+		if err := c.Work.Expensive(); err != nil {
+			return nil, err
+		}
+	}
 	keys := c.State.Keys(c.Caller.Account, after)
 	if len(in.ARNs) > 0 {
 		keys = name.named(c, in.ARNs)
@@ -159,6 +164,9 @@ const textsPerPage = 1000
 func texts(c *region.Call, token string, pick func(fsm.Tag) (string, bool)) (page []string, next string, err error) {
 	after, err := decodeToken(token)
 	if err != nil {
+		return nil, "", err
+	}
+	if err := c.Work.Expensive(); err != nil { // every page reads all tags
 		return nil, "", err
 	}
 	found := map[string]bool{}
