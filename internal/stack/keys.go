@@ -242,6 +242,15 @@ func (r *run) removeKey(m mark) error {
 		return r.untag(m.on, m.key)
 	}
 	r.say("delete", &m, "the key %s stops working at once, and is deleted in %d days", m.on.id, m.window)
+	var use struct{ SecretCount int }
+	switch err := r.kms(r.ctx, "GetKeyLastUsage", object{"KeyId": m.on.id}, &use); {
+	case iamclient.IsCode(err, "AccessDeniedException"):
+		r.say("delete", &m, "its secrets, if it has any: counting them needs kms:GetKeyLastUsage")
+	case err != nil:
+		return err
+	case use.SecretCount > 0:
+		r.say("delete", &m, "its secrets (%d)", use.SecretCount)
+	}
 	m.deletion = deleting
 	if err := r.tag(m.on, m.tag()); err != nil {
 		return err

@@ -233,3 +233,23 @@ func TestChanges(t *testing.T) {
 	l.run("Enabled of the key "+*spare+".*Done", deploy("prod")...)
 	l.has("map[Enabled:2 PendingDeletion:1], 5 marks, 1 roles, 1 policies")
 }
+
+// TestPlanCountsSecrets: the deletion of a keyring is shown with the number of its secrets.
+func TestPlanCountsSecrets(t *testing.T) {
+	l := newLab(t)
+	l.run("Done", "deploy", "Ring", "--template", l.file(`
+Resources:
+  Ring:
+    Type: AWS::KMS::Key
+    Properties:
+      KeyPolicy:
+        Version: "2012-10-17"
+        Statement: {Effect: Allow, Principal: {AWS: !Ref "AWS::AccountId"}, Action: ["kms:*", "secrets:*"], Resource: "*"}
+`))
+	ring := testutil.Must(l.KMS().ListKeys(t.Context(), &kms.ListKeysInput{}))(t).Keys[0].KeyId
+	body := fmt.Sprintf(`{"KeyId":%q,"NumberOfBytes":32}`, *ring)
+	if err := l.JSON(l.ID, l.Secret, "kms", "TrentService.CreateSecret", body, &struct{}{}); err != nil {
+		t.Fatal(err)
+	}
+	l.idle(`delete  Ring: its secrets \(1\).*exit \d: nothing was changed`, "delete", "Ring")
+}
