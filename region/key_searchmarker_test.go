@@ -22,7 +22,7 @@ func TestSearchMarkerHidesKeys(t *testing.T) {
 	}
 	page := func(account string, marker shape.Opt[string]) (*SearchKeysOutput, error) {
 		c := l.call()
-		caller := *c.Caller
+		caller := Caller{Kind: c.Caller.Kind, ARN: c.Caller.ARN}
 		caller.Account, c.Caller, c.Edge, c.Work = account, &caller, allBut{}, new(work.New(ctx))
 		c.Work.Spend(searchBudget) // so that a page looks at one key
 		return s.SearchKeys(ctx, c, &SearchKeysInput{SortBy: "DeletionDate", Marker: marker})
