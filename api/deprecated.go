@@ -3,6 +3,7 @@ package api
 import (
 	"net/http"
 
+	//lint:ignore SA1019 OperatorAPI.Act of release 0.2.0 has its type from there
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/operator"

@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/trentkms/trent/api"
+	//lint:ignore SA1019 OperatorAPI.Act of release 0.2.0 has its type from there
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/api/xksproxy"

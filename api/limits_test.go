@@ -273,8 +273,7 @@ func TestSheddingForMemory(t *testing.T) {
 	loud, quiet := l.root(owner), l.root(partner)
 	for _, want := range []int{16, 40} {
 		inFlight := 0
-		var nest func()
-		nest = func() {
+		nest := func() {
 			if inFlight++; inFlight < 40 && l.fill(l, loud, 1) == http.StatusOK {
 				return
 			}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	//lint:ignore SA1019 OperatorAPI.Act of release 0.2.0 has its type from there
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/internal/operator"

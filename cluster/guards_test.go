@@ -126,7 +126,7 @@ func TestCommitIsClamped(t *testing.T) {
 			f := newFollower(t)
 			tt.send(f, 2, 0, 0, 5, entries(t, 1, 10, 2)...)
 			tt.send(f, 3, 8, 2, 10) // the leader of term 3 knows 8 of them; its own 9 and 10 come later
-			f.Wait(seconds(t, 10), 8)
+			_, _ = f.Wait(seconds(t, 10), 8)
 			if got := f.raft.CommitIndex(); got != 8 {
 				t.Fatalf("committed up to %d, want 8", got)
 			}

@@ -31,7 +31,7 @@ func TestFailoverTime(t *testing.T) {
 			phase := rand.New(rand.NewPCG(7, uint64(nodes)))
 			for i := range 8 {
 				l := c.awaitLeader("")
-				c.propose(l.up(), fmt.Sprint("x", i), time.Second)
+				_ = c.propose(l.up(), fmt.Sprint("x", i), time.Second)
 				time.Sleep(time.Second + time.Duration(phase.Int64N(int64(2*time.Second))))
 				c.kill(l.id)
 				start := time.Now()
@@ -60,7 +60,7 @@ func TestLongerLogStandsLast(t *testing.T) {
 			c := newSim(t, seed, 3, patient)
 			c.boot(3)
 			l := c.awaitLeader("")
-			c.propose(l.up(), "before", time.Second)
+			_ = c.propose(l.up(), "before", time.Second)
 			time.Sleep(time.Second)
 			behind := c.followers(l)[seed%2]
 			c.isolate(behind.id)

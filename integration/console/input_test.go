@@ -30,13 +30,6 @@ func (p *tab) tick(text string) {
 	p.do("tick "+text, click(path))
 }
 
-// tickIn is like tick, within the group with a legend.
-func (p *tab) tickIn(legend, text string) {
-	p.t.Helper()
-	path := fmt.Sprintf("(//fieldset[legend[normalize-space()=%s]]//label[contains(normalize-space(), %s)]//input)[last()]", quoted(legend), quoted(text))
-	p.do("tick "+text+" in "+legend, click(path))
-}
-
 // write replaces the content of the field with a label.
 func (p *tab) write(label, text string) {
 	p.t.Helper()

@@ -34,8 +34,8 @@ const (
 	attrLink           = "Link"
 	attrSensitive      = "Sensitive"
 	attrExtractable    = "Extractable"
-	attrFormat         = "y-Key Format Type" // these two are part of the object, and shown only there
-	attrSecretDataType = "y-Secret Data Type"
+	attrFormat         = "y-Key Format Type"  // these two are part of the object, and shown only there
+	attrSecretDataType = "y-Secret Data Type" //nolint:gosec // the name of an attribute
 )
 
 // setter says when a client may set an attribute.

@@ -48,7 +48,7 @@ func newIDs(now time.Time) (request, event string) {
 func putID(s []byte) {
 	var b [16]byte
 	for i := 0; i < 16; i += 8 {
-		v := mathrand.Uint64()
+		v := mathrand.Uint64() //nolint:gosec // IDs need only be unique
 		for j := range 8 {
 			b[i+j] = byte(v >> (8 * j))
 		}

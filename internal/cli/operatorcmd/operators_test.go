@@ -179,7 +179,8 @@ func TestWhoMayDoWhat(t *testing.T) {
 	serve := func(trustRoot bool) string {
 		door := &api.OperatorAPI{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), TrustRoot: trustRoot}
 		if trustRoot { // one of the two also covers the deprecated way to find the operation
-			door.Act = s.Node.OperatorAPI().Act //nolint:staticcheck // see above
+			//lint:ignore SA1019 see above
+			door.Act = s.Node.OperatorAPI().Act
 		}
 		server := httptest.NewServer(api.NewServer(api.Config{Service: s.Node.Service(), Audit: s.Node.Audit(), Operator: door}).Handler())
 		t.Cleanup(server.Close)
