@@ -191,7 +191,7 @@ package: ## build the files of a release in dist/; KEY names the OpenPGP key tha
 debian: ## install, upgrade and remove the package in a separate Debian system (needs root)
 	@.ci/tools debian
 	$(MAKE) package ONLY=linux/amd64/cgo
-	TRENT_PACKAGES=$(CURDIR)/dist $(GO) test -count=1 -timeout 20m -v -run '^TestDebian$$' ./integration/deploy
+	TRENT_PACKAGES=$(CURDIR)/dist $(GO) test -count=1 -timeout 20m -v -run '^TestDebian' ./integration/deploy
 
 alerts: ## test the alert rules with promtool, also against scrapes of real nodes
 	@.ci/tools alerts
