@@ -232,7 +232,7 @@ func operatorEventsInSource(t *testing.T) map[string]string {
 func TestRevokes(t *testing.T) {
 	gives := []string{
 		"CreateAccessKey", "CreateGroup", "CreateOpenIDConnectProvider", "CreatePolicy", "CreateRole", "CreateUser",
-		"UpdateGroup", "UpdateRoleDescription",
+		"UpdateGroup", "UpdateRoleDescription", "CreateServiceSpecificCredential", "UploadSigningCertificate",
 		"CreateServiceLinkedRole", "ConnectCustomKeyStore", "CreateCustomKeyStore",
 		"CreateAlias", "CreateGrant", "CreateKey", "EnableKey", "EnableKeyRotation", "ImportKeyMaterial", "ReplicateKey",
 		"RotateKeyOnDemand", "UpdateKeyDescription", "UpdatePrimaryRegion",
