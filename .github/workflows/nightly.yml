@@ -25,6 +25,10 @@ jobs:
           - simulate DURATION=30m
           - chaos DURATION=20m
           - chaos-planted
+          - planted
+          - noisy DURATION=30m
+          - analysis
+          - backup-drill
           - restore-drill
           - region-drill
           - clients
