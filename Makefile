@@ -148,7 +148,7 @@ region-drill: ## lose, restore, forget and separate regions in any order, with t
 	TRENT_WALK_SEEDS=$${TRENT_WALK_SEEDS:-20} $(GO) test -count=1 -timeout 60m -run '^TestProceduresInAnyOrder$$' -v ./integration/cluster
 
 .PHONY: noisy
-noisy: build ## flood NODES nodes of 1 GiB from one account for DURATION, and show what a second account notices (docs/limits.md)
+noisy: build ## flood NODES nodes of 1 GiB from one account for DURATION, and show what a second account notices (docs/reference/limits.md)
 	TRENT_TEST_BINARY=$(CURDIR)/bin/trent $(GO) test -count=1 -timeout 0 -run '^TestNoisyNeighbour$$' -v ./integration/cluster \
 		-noisy.duration $(DURATION) -noisy.nodes $(or $(NODES),3)
 
@@ -164,7 +164,7 @@ profile: ## record where requests spend their time, for the compiler of releases
 chaos chaos-planted: export PATH := $(PATH):/usr/sbin:/sbin
 # Variables of chaos: DURATION of the traffic, SEED (drawn if empty), NODES, REGIONS, FAULTS and WORKLOADS (lists, or all), HSM (embedded, softhsm), ROUNDS.
 CHAOS = $(GO) run ./integration/chaos
-chaos: tools ## break a cluster in every possible way and check what its clients saw (docs/chaos.md)
+chaos: tools ## break a cluster in every possible way and check what its clients saw (docs/internals/chaos.md)
 	$(CHAOS) run -duration $(if $(filter command line environment,$(origin DURATION)),$(DURATION),10m) -seed $(or $(SEED),0) -nodes $(or $(NODES),3) \
 		-regions $(or $(REGIONS),1) -faults $(or $(FAULTS),all) -workloads $(or $(WORKLOADS),all) -hsm $(or $(HSM),embedded) -rounds $(or $(ROUNDS),500)
 
@@ -176,7 +176,7 @@ planted: ## show that the tests of package cluster and the simulator find their 
 	$(GO) run ./integration/planted/plant bin/planted
 	$(GO) test -overlay bin/planted/overlay.json -count=1 -timeout 30m -run '^TestPlanted$$' -v ./integration/simulate
 
-simulate: ## simulate years of regions in virtual time, with new seeds for DURATION; SEED repeats one (docs/chaos.md)
+simulate: ## simulate years of regions in virtual time, with new seeds for DURATION; SEED repeats one (docs/internals/chaos.md)
 	$(GO) test -count=1 -timeout 0 -run '^TestLives$$' -v ./integration/simulate -simulate.shorten $(if $(SEED),-simulate.seed $(SEED),-simulate.duration $(DURATION))
 
 CHANGED = api,region,cluster,fsm,hsm
@@ -203,8 +203,8 @@ kubernetes: ## run a real Kubernetes API server with the plugin; the first build
 	cd integration/kubernetes/apiserver && GOFIPS140=off $(GO) build -trimpath -ldflags '-s -w' -o ../../../bin/test/kube-apiserver .
 	TRENT_KUBE_APISERVER=$(CURDIR)/bin/test/kube-apiserver $(GO) test -count=1 -timeout 15m -run '^TestAPIServer$$' -v ./integration/kubernetes
 
-# The programs are built in bin/clients. ONLY selects sections of docs/clients.md, as a pattern for 'go test -run'.
-clients: tools ## run SOPS, Tink, SDKs and other clients against a node, as docs/clients.md describes
+# The programs are built in bin/clients. ONLY selects sections of docs/guides/clients.md, as a pattern for 'go test -run'.
+clients: tools ## run SOPS, Tink, SDKs and other clients against a node, as docs/guides/clients.md describes
 	@.ci/tools clients
 	cd integration/clients/programs && $(GO) mod download # the recipes run without a network
 	cd integration/clients/programs && GOFIPS140=off GOBIN=$(CURDIR)/bin/clients $(GO) install tool

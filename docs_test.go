@@ -121,7 +121,7 @@ func TestIndex(t *testing.T) {
 		listed[filepath.Join("docs", file)] = true
 	}
 	for name := range all {
-		if filepath.Dir(name) == "docs" && name != "docs/README.md" && !listed[name] {
+		if strings.HasPrefix(name, "docs/") && name != "docs/README.md" && !listed[name] {
 			t.Errorf("docs/README.md does not list %s", name)
 		}
 	}
@@ -133,14 +133,14 @@ func TestRunbooks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := pages(t)["docs/alerts.md"]
+	page := pages(t)["docs/operations/alerts.md"]
 	names := regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(string(rules), -1)
 	if len(names) == 0 {
 		t.Error("there are no alerts")
 	}
 	for _, name := range names {
 		anchor := strings.ToLower(name[1])
-		if !page.anchors[anchor] || !strings.Contains(string(rules), "docs/alerts.md#"+anchor+"\n") {
+		if !page.anchors[anchor] || !strings.Contains(string(rules), "docs/operations/alerts.md#"+anchor+"\n") {
 			t.Errorf("%s has no runbook", name[1])
 		}
 	}
@@ -148,13 +148,13 @@ func TestRunbooks(t *testing.T) {
 
 // TestFeatureLevels: the page about upgrades says what each feature level begins.
 func TestFeatureLevels(t *testing.T) {
-	text, err := os.ReadFile("docs/upgrade.md")
+	text, err := os.ReadFile("docs/operations/upgrade.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for level := fsm.LevelInitial; level <= fsm.MaxLevel(); level++ {
 		if !strings.Contains(string(text), fmt.Sprintf("\n| %d | ", level)) {
-			t.Errorf("docs/upgrade.md has no row for feature level %d", level)
+			t.Errorf("docs/operations/upgrade.md has no row for feature level %d", level)
 		}
 	}
 }

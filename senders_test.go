@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// cells name the tests of one row of the table of senders in docs/security.md: of what the sender may change here, and of what it may learn.
+// cells name the tests of one row of the table of senders in docs/reference/security.md: of what the sender may change here, and of what it may learn.
 type cells [2][]string
 
 // senders are the rows by message and who sends it, as the page has them. A test is a function, behind its file.
@@ -73,7 +73,7 @@ var others = []string{
 
 // TestSendersAreTested: every cell of the table has a test, and there is no row that the page has not.
 func TestSendersAreTested(t *testing.T) {
-	page, err := os.ReadFile("docs/security.md")
+	page, err := os.ReadFile("docs/reference/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,14 +21,14 @@ var writeManual = flag.Bool("write-manual", false, "write what is made of the op
 func TestManual(t *testing.T) {
 	holdPage(t, "../region/policy/permissiontable.go", func(string) string { return permissionTable(t) })
 	l := newReferenceLab(t)
-	holdPage(t, "../docs/operations-reference.md", func(string) string { return l.manual() })
-	holdPage(t, "../docs/differences.md", func(page string) string {
+	holdPage(t, "../docs/reference/operations-reference.md", func(string) string { return l.manual() })
+	holdPage(t, "../docs/reference/differences.md", func(page string) string {
 		for _, table := range []struct{ name, text string }{{"operations", compatibility()}, {"differences", differingOperations()}} {
 			begins := "<!-- " + table.name + ": go test ./api -run TestManual -write-manual -->\n"
 			before, rest, _ := strings.Cut(page, begins)
 			_, after, found := strings.Cut(rest, tableEnds)
 			if !found {
-				t.Fatalf("docs/differences.md has no %q and %q", begins, tableEnds)
+				t.Fatalf("docs/reference/differences.md has no %q and %q", begins, tableEnds)
 			}
 			page = before + begins + table.text + tableEnds + after
 		}

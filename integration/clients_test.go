@@ -12,7 +12,7 @@ import (
 	"github.com/trentkms/trent/integration/trenttest"
 )
 
-// envClients names the directory with the programs of docs/clients.md. Without it TestClients is skipped, since building them takes minutes.
+// envClients names the directory with the programs of docs/guides/clients.md. Without it TestClients is skipped, since building them takes minutes.
 const envClients = "TRENT_CLIENTS"
 
 var (
@@ -22,7 +22,7 @@ var (
 	clientBlock   = regexp.MustCompile("(?ms)^```(\\w+) (\\S+)\n(.*?)^```$")
 )
 
-// TestClients runs the recipes of docs/clients.md, each against a node of its own.
+// TestClients runs the recipes of docs/guides/clients.md, each against a node of its own.
 func TestClients(t *testing.T) {
 	built := os.Getenv(envClients)
 	if built == "" {
@@ -32,7 +32,7 @@ func TestClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(filepath.Join(root, "docs/clients.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs/guides/clients.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

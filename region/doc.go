@@ -6,7 +6,7 @@
 //     that allowed it, all taken from one State;
 //   - a change is proposed with the versions of the documents its decision used, so that a revocation acknowledged
 //     first wins over a write already under way;
-//   - key material is used inside the HSM only; what leaves it is listed in docs/cryptography.md;
+//   - key material is used inside the HSM only; what leaves it is listed in docs/reference/cryptography.md;
 //   - a plaintext is a shape.Secret from the moment it exists.
 //
 // Each file holds one concept: its shapes, its rules and its functions. DisableKey, for example, is in key_lifecycle.go: package api decides

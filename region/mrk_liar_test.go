@@ -223,7 +223,7 @@ func (a *amongLiars) some(n int) (all [][]byte) {
 }
 
 // TestLiarAmongRegions: nothing that a region says, in any field of any message, changes material, a state, a primary or what is known
-// about others beyond what the table of senders in docs/security.md allows.
+// about others beyond what the table of senders in docs/reference/security.md allows.
 func TestLiarAmongRegions(t *testing.T) {
 	a := newAmongLiars(t, true, nil)
 	each := a.liar.OneByOne()

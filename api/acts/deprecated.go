@@ -1,7 +1,7 @@
 // Package acts describes the operations of the operator API, whose table has moved to an internal
 // package.
 //
-// Deprecated: see docs/operator-reference.md. This package keeps the names of release 0.2.0 and gets
+// Deprecated: see docs/reference/operator-reference.md. This package keeps the names of release 0.2.0 and gets
 // no new ones.
 package acts
 

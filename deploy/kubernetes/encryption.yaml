@@ -1,4 +1,4 @@
-# What API servers encrypt, and with what: --encryption-provider-config of kube-apiserver. docs/kubernetes.md has the rest.
+# What API servers encrypt, and with what: --encryption-provider-config of kube-apiserver. docs/guides/kubernetes.md has the rest.
 apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
 resources:

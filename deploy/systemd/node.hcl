@@ -1,4 +1,4 @@
-# /etc/trent/node.hcl for the unit trent.service. docs/configuration.md explains every setting.
+# /etc/trent/node.hcl for the unit trent.service. docs/reference/configuration.md explains every setting.
 region   = "eu-central-1"
 account  = "111122223333"
 data_dir = "/var/lib/trent"

@@ -180,9 +180,9 @@ func TestScheduleRepeats(t *testing.T) {
 	}
 }
 
-// TestEveryFaultIsHunted: docs/chaos.md says what found each planted fault, and a hunt looks for each.
+// TestEveryFaultIsHunted: docs/internals/chaos.md says what found each planted fault, and a hunt looks for each.
 func TestEveryFaultIsHunted(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/chaos.md")
+	doc, err := os.ReadFile("../../docs/internals/chaos.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +193,7 @@ func TestEveryFaultIsHunted(t *testing.T) {
 	for _, bug := range planted.Hunted() {
 		name := strings.TrimPrefix(bug, "planted/")
 		if !bytes.Contains(doc, []byte("`"+name+"`")) {
-			t.Errorf("docs/chaos.md does not mention %s", name)
+			t.Errorf("docs/internals/chaos.md does not mention %s", name)
 		}
 		if !hunted[bug] {
 			t.Errorf("nobody hunts for %s", name)

@@ -15,7 +15,7 @@ import (
 	"github.com/trentkms/trent/integration/chaos/lab"
 )
 
-// TestClocksADayAhead rehearses what docs/machines.md says of a region that started while its clocks were ahead: once the clocks are right, it
+// TestClocksADayAhead rehearses what docs/operations/machines.md says of a region that started while its clocks were ahead: once the clocks are right, it
 // refuses changes and says why, and it goes on after its operator has set region time back.
 func TestClocksADayAhead(t *testing.T) {
 	if testing.Short() {

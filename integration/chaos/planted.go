@@ -38,7 +38,7 @@ type hunt struct {
 	runs int
 }
 
-// hunts lists the planted faults and how to find each. A table in docs/chaos.md says what found them.
+// hunts lists the planted faults and how to find each. A table in docs/internals/chaos.md says what found them.
 var hunts = []hunt{
 	{bug: planted.VerifyLeader, rounds: 60, scenarios: "F-P2", runs: 3},
 	{bug: planted.CountNonvoters, nodes: "4,5", rounds: 12, scenarios: "F-P2n"},
@@ -87,7 +87,7 @@ type caught struct {
 func huntAll(ctx context.Context, o options, names []string) error {
 	for _, name := range names {
 		if !slices.Contains(planted.Hunted(), "planted/"+name) {
-			return fmt.Errorf("the harness hunts no fault %q; docs/chaos.md lists them", name)
+			return fmt.Errorf("the harness hunts no fault %q; docs/internals/chaos.md lists them", name)
 		}
 	}
 	dir, err := o.directory()

@@ -194,11 +194,11 @@ func (r *regionOf) changeKeys(t *testing.T) (keys *[]drillKey, stop func()) {
 // s3Recipe returns the manual's script, pointed at an S3 server of the test's own, and a function that runs the
 // manual's download. The server takes nothing more once dir has the file "lost".
 func s3Recipe(t *testing.T, dir string) (script string, fetch func() string) {
-	manual := string(testutil.Must(os.ReadFile("../../docs/backup.md"))(t))
+	manual := string(testutil.Must(os.ReadFile("../../docs/operations/backup.md"))(t))
 	upload := regexp.MustCompile("(?s)```bash\n#!/bin/sh\n(.*?)```").FindStringSubmatch(manual)
 	download := regexp.MustCompile(`(?m)^\$ (aws s3 sync .*) /backup/target$`).FindStringSubmatch(manual)
 	if upload == nil || download == nil {
-		t.Fatal("docs/backup.md has no recipe for S3")
+		t.Fatal("docs/operations/backup.md has no recipe for S3")
 	}
 	bucket := s3mem.New()
 	if err := bucket.CreateBucket("example-backup"); err != nil {

@@ -52,7 +52,7 @@ func today(t testing.TB) manual {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "install.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "getting-started", "install.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/trentkms/trent/integration/trenttest"
 )
 
-// TestUpgradeOfFirstRelease upgrades a region of the first release, behind the load balancer of that release's manual, as docs/upgrade.md describes:
+// TestUpgradeOfFirstRelease upgrades a region of the first release, behind the load balancer of that release's manual, as docs/operations/upgrade.md describes:
 // node after node, and one of them back again while another one is still old. Clients of root, of a user and of a grant keep calling, with the SDK's
 // standard retries, and none of their calls fails. Afterwards everything is still there, and the features that only this version has become usable.
 func TestUpgradeOfFirstRelease(t *testing.T) {
@@ -27,7 +27,7 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := trenttest.ReleasedFile("docs/operations.md")
+	page, err := trenttest.ReleasedFile("docs/operations/operations.md")
 	if err != nil {
 		t.Fatal(err)
 	}

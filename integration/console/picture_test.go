@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	writeManual   = flag.Bool("write-manual", false, "take the pictures of docs/console.md again")
+	writeManual   = flag.Bool("write-manual", false, "take the pictures of docs/guides/console.md again")
 	manualTraffic = flag.Duration("manual-traffic", 5*time.Minute, "how long the demo runs before its pictures are taken")
 )
 

@@ -266,7 +266,7 @@ func TestDebian(t *testing.T) {
 	decrypts("after the upgrade from the first release")
 	stop()
 
-	// The way back of a region whose nodes have all been upgraded, as docs/upgrade.md says.
+	// The way back of a region whose nodes have all been upgraded, as docs/operations/upgrade.md says.
 	d.run(`cp /root/trent.before /usr/bin/trent
 runuser -u trent -- trent operator snapshot restore /var/lib/trent/before.snapshot --replace --audit-trail /var/log/trent --config /etc/trent/node.hcl`)
 	stop = d.start()

@@ -1,5 +1,5 @@
 // Command mutants measures the tests: it changes the behaviour of the program in small ways, one at a time, and lists the changes that no test
-// notices. docs/chaos.md says how to run it.
+// notices. docs/internals/chaos.md says how to run it.
 //
 // All changes of a draw are planted into one build, each behind a check whether it is active (package mutant), since compiling takes far
 // longer than most tests. One run of the tests shows which tests reach which change; only those run again with the change active. First come

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Decrypt Trent's symmetric ciphertext without Trent.
 
-An implementation of docs/cryptography.md that shares no code with Trent: Python's standard library and the AES-256-GCM below.
+An implementation of docs/reference/cryptography.md that shares no code with Trent: Python's standard library and the AES-256-GCM below.
 It reads small messages slowly and is not hardened against side channels; use it on a machine of your own.
 
   decrypt.py show BLOB                                    what the blob says about itself, and the input of the key derivation
@@ -85,7 +85,7 @@ def gcm_open(key, nonce, sealed, aad):
     return bytes(a ^ b for a, b in zip(ct, stream))
 
 
-# --- The format of docs/cryptography.md --------------------------------------------------------------------------------------
+# --- The format of docs/reference/cryptography.md --------------------------------------------------------------------------------------
 
 def parse(blob):
     if not 102 < len(blob) <= 102 + 4096 or blob[:4] != b"TRN\x01" or blob[4] > 1: raise Invalid

@@ -119,13 +119,13 @@ func TestStorageRisk(t *testing.T) {
 }
 
 func TestRisksAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/risks.md")
+	page, err := os.ReadFile("../../docs/operations/risks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range node.RiskNames() {
 		if !strings.Contains(string(page), "\n| `"+name+"` |") {
-			t.Errorf("docs/risks.md has no row for %s", name)
+			t.Errorf("docs/operations/risks.md has no row for %s", name)
 		}
 	}
 }

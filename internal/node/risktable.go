@@ -13,7 +13,7 @@ import (
 
 // riskTable lists what can stand between a region and production, the gravest first. A row is all
 // that a risk needs: trent operator status, the operator API and the metric trent_risk read it.
-// docs/risks.md has a line for each.
+// docs/operations/risks.md has a line for each.
 var riskTable = []risk{
 	{"no_recovery_key", ofRegion, (*Node).noRecoveryKey,
 		"Create and register one ('trent operator recovery-key --help'), keep it offline, then save a new snapshot."},

@@ -49,7 +49,7 @@ func SealOf(cfg *config.File, cautious bool, log *slog.Logger) seal.Seal {
 	}}
 }
 
-// Protection names a node's level of protection, as docs/security.md does.
+// Protection names a node's level of protection, as docs/reference/security.md does.
 func Protection(h config.HSM) string {
 	switch {
 	case h.Kind == "pkcs11":

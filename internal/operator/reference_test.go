@@ -20,10 +20,10 @@ const referenceHead = `# Operator API reference
 
 <!-- Generated: go test ./internal/operator -run TestReference -write-manual -->
 
-[Operate remotely](operator-api.md) says who may call what. Paths are those of the admin socket. On a
+[Operate remotely](../operations/operator-api.md) says who may call what. Paths are those of the admin socket. On a
 listener they begin with ~/trent~, and requests are signed with Signature Version 4 for the service
 ~trent~. Bodies are JSON of at most 1 MiB. A query parameter that is a switch is on with any value.
-*Irreversible* marks actions with requests under the [two-person rule](confirmations.md).
+*Irreversible* marks actions with requests under the [two-person rule](../operations/confirmations.md).
 
 A success has status 200. A failure has the body ~{"error": "…"}~ and one of these:
 
@@ -38,7 +38,7 @@ A success has status 200. A failure has the body ~{"error": "…"}~ and one of t
 
 // TestReference holds the reference page to the table.
 func TestReference(t *testing.T) {
-	const path = "../../docs/operator-reference.md"
+	const path = "../../docs/reference/operator-reference.md"
 	var b strings.Builder
 	b.WriteString(referenceHead)
 	sorted := slices.SortedFunc(slices.Values(All()), func(a, b *Operation) int {
@@ -73,7 +73,7 @@ func referenceLine(o *Operation) string {
 		action += ", irreversible"
 	}
 	if o.Escalates != nil {
-		action += ", [some requests](operator-api.md#what-no-policy-allows) by named operators only"
+		action += ", [some requests](../operations/operator-api.md#what-no-policy-allows) by named operators only"
 	}
 	params, hasBody := o.params()
 	separator := " with "

@@ -12,7 +12,7 @@ import (
 	"github.com/trentkms/trent/api/audit"
 )
 
-// maxBytesPerCall is what docs/audit.md promises for closed segments with zstd.
+// maxBytesPerCall is what docs/operations/audit.md promises for closed segments with zstd.
 const maxBytesPerCall = 150
 
 // BenchmarkAuditSize fills a segment of the default size with a fleet's records, at 10,000 calls a

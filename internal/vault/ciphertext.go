@@ -18,7 +18,7 @@ import (
 	"github.com/trentkms/trent/region/shape"
 )
 
-// The formats are published in docs/cryptography.md.
+// The formats are published in docs/reference/cryptography.md.
 
 // bodyMagic begins a ciphertext whose blob holds a data key. No blob of KMS begins like that.
 const bodyMagic = "TRV\x01"

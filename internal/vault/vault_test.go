@@ -209,7 +209,7 @@ func TestKeyringIsNotDeleted(t *testing.T) {
 	admin.want(`GET secret/data/1 => 200`)
 }
 
-// TestPublishedFormat opens a long ciphertext as docs/cryptography.md says, with KMS and AES-GCM alone.
+// TestPublishedFormat opens a long ciphertext as docs/reference/cryptography.md says, with KMS and AES-GCM alone.
 func TestPublishedFormat(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

@@ -1,5 +1,5 @@
 // Package envelope is the symmetric ciphertext of Trent: the blob that Encrypt and the data key operations hand out and Decrypt
-// opens, and the sealed form of small secrets in replicated state. docs/cryptography.md specifies both byte for byte.
+// opens, and the sealed form of small secrets in replicated state. docs/reference/cryptography.md specifies both byte for byte.
 //
 // The package guarantees:
 //   - every message is encrypted under a key of its own, which the HSM derives from the key material, a fresh 128-bit nonce, and

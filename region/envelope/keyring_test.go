@@ -28,7 +28,7 @@ func (m keyringMaterial) DeriveKey(_ context.Context, fixed []byte, out *[32]byt
 // TestValueVector opens the manual's vector, which Python's cryptography package has made from the
 // manual's text, and nothing that differs from it.
 func TestValueVector(t *testing.T) {
-	page := testutil.Must(os.ReadFile("../../docs/cryptography.md"))(t)
+	page := testutil.Must(os.ReadFile("../../docs/reference/cryptography.md"))(t)
 	parts := regexp.MustCompile(`material +(\w{64})\s+value +(\w+)\s+stored ([0-9a-f\s]+)`).FindSubmatch(page)
 	part := func(i int) []byte {
 		return testutil.Must(hex.DecodeString(strings.Join(strings.Fields(string(parts[i])), "")))(t)

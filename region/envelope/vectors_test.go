@@ -15,7 +15,7 @@ import (
 	"github.com/trentkms/trent/region/shape"
 )
 
-// The published vectors of docs/cryptography.md. They are written once and never again: what they hold, customers hold.
+// The published vectors of docs/reference/cryptography.md. They are written once and never again: what they hold, customers hold.
 const vectorsFile = "testdata/vectors.json"
 
 var writeVectors = flag.Bool("write-vectors", false, "write "+vectorsFile+" if it does not exist")
@@ -111,7 +111,7 @@ func makeVectors(t *testing.T) {
 	if _, err := os.Stat(vectorsFile); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("%s exists; published vectors are never rewritten", vectorsFile)
 	}
-	v := vectors{Comment: "Test vectors of docs/cryptography.md. material is the 32-byte key material, which a real key never shows."}
+	v := vectors{Comment: "Test vectors of docs/reference/cryptography.md. material is the 32-byte key material, which a real key never shows."}
 	add := func(name, keyID string, fill byte, c map[string]string, plaintext []byte) {
 		id := bytes.Repeat([]byte{0xa0 + fill}, 32)
 		m := message{

@@ -20,7 +20,7 @@ import (
 // What survives are the signing keys in the HSMs: each side recognizes the other by the public key that was pinned when they federated. So
 // the restored region connects to each known address of the other one without checking certificates. Both then say who they are, and sign
 // that together with a value that only the two ends of this connection know. The restored region speaks first, and no one gets a signature
-// without having presented one. docs/multi-region-protocol.md has the message.
+// without having presented one. docs/internals/multi-region-protocol.md has the message.
 
 const (
 	purposeMeeting = "trent/region-meeting/1"

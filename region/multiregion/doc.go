@@ -1,5 +1,5 @@
 // Package multiregion keeps multi-Region keys in sync between regions: what a region reports to others, how it takes over what they report,
-// and when it asks. docs/multi-region-protocol.md has the protocol.
+// and when it asks. docs/internals/multi-region-protocol.md has the protocol.
 //
 // The package guarantees:
 //   - everything it learns passes through the region's own Raft log and is checked there; this package decides nothing about keys;

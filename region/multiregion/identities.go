@@ -13,7 +13,7 @@ import (
 )
 
 // Identities that live in a home region. A region that follows asks its home, every second and when it is notified, what has changed after
-// the index that it has reached, and takes that over as one change. docs/multi-region-protocol.md has the protocol.
+// the index that it has reached, and takes that over as one change. docs/internals/multi-region-protocol.md has the protocol.
 
 // Identities is what an engine needs from its region for identities. *region.Service implements it.
 type Identities interface {

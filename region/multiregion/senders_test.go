@@ -10,7 +10,7 @@ import (
 )
 
 // TestWhoIsNotFederated: a region that was forgotten, that is unknown, or that only one side has consented to learns nothing and changes
-// nothing, whatever it sends. Federated regions may do no more than docs/security.md says.
+// nothing, whatever it sends. Federated regions may do no more than docs/reference/security.md says.
 func TestWhoIsNotFederated(t *testing.T) {
 	l := newScaleLab(t, "eu-west-1", regionThere, 3)
 	asked := 0

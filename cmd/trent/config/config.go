@@ -24,7 +24,7 @@ import (
 	"github.com/trentkms/trent/region/attest"
 )
 
-// File is a node's configuration. docs/configuration.md explains every setting.
+// File is a node's configuration. docs/reference/configuration.md explains every setting.
 type File struct {
 	Region    string     `hcl:"region"`
 	Partition string     `hcl:"partition,optional"`

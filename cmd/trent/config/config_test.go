@@ -216,13 +216,13 @@ quota_profile "gold" {
 
 // TestDocumentedExample: the example in the documentation is a valid configuration.
 func TestDocumentedExample(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "configuration.md"))
+	doc, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "reference", "configuration.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	blocks := regexp.MustCompile("(?s)```hcl\n(.*?)```").FindAllSubmatch(doc, -1)
 	if len(blocks) == 0 {
-		t.Fatal("docs/configuration.md has no example")
+		t.Fatal("docs/reference/configuration.md has no example")
 	}
 	for _, b := range blocks {
 		if _, err := Parse("example.hcl", b[1]); err != nil {

@@ -182,7 +182,7 @@ func (w *ledger) obtain(s *session, d door, text string) history.Op {
 	return w.keep(s, d, kind, key, ec, in, f)
 }
 
-// headSize is the length of the part of a ciphertext that names key, material and nonce (docs/cryptography.md): it differs for all messages.
+// headSize is the length of the part of a ciphertext that names key, material and nonce (docs/reference/cryptography.md): it differs for all messages.
 const headSize = 58 + 16
 
 func encode(b []byte) string { return base64.StdEncoding.EncodeToString(b) }

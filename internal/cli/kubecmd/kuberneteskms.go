@@ -32,7 +32,7 @@ func Command() *cobra.Command {
 		Use: "kubernetes-kms", Short: "Encrypt the secrets of a Kubernetes cluster under a KMS key", Args: cli.Arguments(cobra.NoArgs),
 		Long: "Encrypt the secrets of a Kubernetes cluster under a KMS key. This is the plugin that API servers call over a Unix socket (KMS\n" +
 			"v2). It finds credentials where every AWS SDK does, and needs the permissions kms:Encrypt and kms:Decrypt. See\n" +
-			"docs/kubernetes.md.",
+			"docs/guides/kubernetes.md.",
 		Example: "  trent kubernetes-kms --key alias/kubernetes --endpoint https://kms.example.internal:7600 --region eu-central-1",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if p.Key == "" { // usually because a variable is not set
