@@ -146,15 +146,15 @@ func TestRunbooks(t *testing.T) {
 	}
 }
 
-// TestFeatureLevels: the page about upgrades says what each feature level begins.
+// TestFeatureLevels: the manual says what each feature level adds.
 func TestFeatureLevels(t *testing.T) {
-	text, err := os.ReadFile("docs/operations/upgrade.md")
+	text, err := os.ReadFile("docs/internals/feature-levels.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for level := fsm.LevelInitial; level <= fsm.MaxLevel(); level++ {
 		if !strings.Contains(string(text), fmt.Sprintf("\n| %d | ", level)) {
-			t.Errorf("docs/operations/upgrade.md has no row for feature level %d", level)
+			t.Errorf("docs/internals/feature-levels.md has no row for feature level %d", level)
 		}
 	}
 }

@@ -57,7 +57,7 @@ var (
 
 // afterLoss must be safe for a sole node too: a node that cannot read its log does not know whether others exist.
 const afterLoss = "Delete nothing: it may hold the HSM and the only copy of the keys. If other nodes are left, see " +
-	"\"Replace a node\" in docs/operations/operations.md. If none is, leave the directory in place and run " +
+	"\"Replace a node\" in docs/operations/replace-node.md. If none is, leave the directory in place and run " +
 	"'trent operator snapshot restore FILE --replace'"
 
 // Errors of Open.

@@ -27,7 +27,7 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := trenttest.ReleasedFile("docs/operations/operations.md")
+	page, err := trenttest.ReleasedFile("docs/operations.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -139,7 +139,7 @@ func (e *Entry) found(ctx context.Context) error {
 	}
 	err := setup.InitInto(ctx, e.Config, nil, e.rootFile())
 	if exit.Code(err) == exit.CodeHeld {
-		e.Log.Error("the region was created, but its root credentials were lost: docs/operations/operations.md says how to get new ones", "error", err)
+		e.Log.Error("the region was created, but its root credentials were lost: docs/operations/lost-access.md says how to get new ones", "error", err)
 		return os.Remove(e.rootFile())
 	}
 	return err

@@ -102,7 +102,7 @@ func TestTPMThatOthersUse(t *testing.T) {
 
 	machine.Run("tpm2_changeauth", "-c", "owner", "owner's")
 	wantErr(t, "open(owner password, no SRK)", open(on(machine)), nil, "owner password")
-	// The recipe of docs/operations/seals.md.
+	// The recipe of docs/reference/seals.md.
 	machine.Run("sh", "-ec", `{ printf '\040\000'; head -c 128 /dev/zero; printf '\040\000'; head -c 128 /dev/zero; } > unique
 tpm2_createprimary -C o -P "owner's" -G ecc256:aes128cfb -u unique -c srk -a 'fixedtpm|fixedparent|sensitivedataorigin|userwithauth|noda|restricted|decrypt'
 tpm2_evictcontrol -C o -P "owner's" -c srk 0x81000001`)

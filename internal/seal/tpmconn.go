@@ -96,7 +96,7 @@ func (c *tpmConn) withSRK(sealed *tpmRecord, f func(*tpmConn) ([]byte, record, e
 	case err != nil && !errors.Is(err, tpm2.TPMRCHandle):
 		return nil, record{}, fmt.Errorf("TPM2_ReadPublic: %w", err)
 	case owned:
-		return nil, record{}, fmt.Errorf("the TPM has an owner password, and handle 0x%x does not hold the storage root key (docs/operations/seals.md says how to put it there)", uint32(persistentSRK))
+		return nil, record{}, fmt.Errorf("the TPM has an owner password, and handle 0x%x does not hold the storage root key (docs/reference/seals.md says how to put it there)", uint32(persistentSRK))
 	}
 	return nil, record{}, fmt.Errorf("%w: this is another TPM, or it was cleared", ErrLost)
 }
