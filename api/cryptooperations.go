@@ -8,7 +8,7 @@ import (
 )
 
 // attestedHere is the manual's note on operations that answer enclaves.
-const attestedHere = "`Recipient` takes [attestation documents](../guides/identity.md#attested-calls) of the authorities that the operator trusts; without any it is refused with ValidationException."
+const attestedHere = "`Recipient` takes [attestation documents](../guides/enclaves.md) of the CAs that the operator trusts; without any it is refused with ValidationException."
 
 // cryptoOperations use keys.
 func cryptoOperations() []*Operation {
