@@ -104,4 +104,4 @@ func (s *Service) UnknownRegion(name string) error {
 }
 
 // ErrUnknownRegion reports a region that this one does not know.
-var ErrUnknownRegion = errkind.NotFound.New("the region is not known here; see trent operator regions")
+var ErrUnknownRegion = errkind.NotFound.New("the region is not known here; see trent operator region list")

@@ -25,7 +25,7 @@ var (
 // TestManualShowsCommandsThatExist: every command of this program in the manual exists, with the flags shown.
 func TestManualShowsCommandsThatExist(t *testing.T) {
 	var pages []string
-	for _, pattern := range []string{"../../*.md", "../../docs/*.md"} {
+	for _, pattern := range []string{"../../*.md", "../../docs/*.md", "../../docs/*/*.md"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

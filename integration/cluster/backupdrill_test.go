@@ -90,7 +90,7 @@ func TestBackupDrill(t *testing.T) {
 	began, target, p := time.Now(), fetch(), r.configure()
 	fetched := time.Now()
 	out := r.must("operator", "snapshot", "restore", target, "--recovery-key", recovery, "--passphrase-file", passphrase,
-		"--accept-revival", "--format", "json", "--config", p.config)
+		"--accept-restoring-deleted-keys", "--format", "json", "--config", p.config)
 	p.start()
 	p.await()
 	serves := time.Now()

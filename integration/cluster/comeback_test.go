@@ -71,7 +71,7 @@ func TestRegionsComeBack(t *testing.T) {
 	t.Run("restored from before the first federation", func(t *testing.T) {
 		p := b.nodes[0]
 		p.kill()
-		report := b.restore(t, p, early, "--replace", "--audit-trail", filepath.Join(p.dir, "data", "audit"))
+		report := b.restore(t, p, early, "--replace", "--audit-log", filepath.Join(p.dir, "data", "audit"))
 		if !slices.Equal(report.Federations, []string{a.name, c.name}) || !report.Keyless {
 			t.Errorf("the report says %+v", report)
 		}

@@ -351,7 +351,7 @@ func drill(t *testing.T, keys int, name string, useHSM func(*process, string)) {
 		t.Fatal(err)
 	}
 	for _, args := range [][]string{{"operator", "snapshot", "verify", damaged, "--digest-only"}, {"operator", "snapshot", "verify", damaged, "--config", first.config},
-		{"operator", "snapshot", "restore", damaged, "--replace", "--accept-revival", "--config", first.config}} {
+		{"operator", "snapshot", "restore", damaged, "--replace", "--accept-restoring-deleted-keys", "--config", first.config}} {
 		if code, _ := r.exitCode(args...); code != 1 {
 			t.Errorf("%v: exit code %d", args, code)
 		}
@@ -372,7 +372,7 @@ func drill(t *testing.T, keys int, name string, useHSM func(*process, string)) {
 
 	restoring := time.Now()
 	objects := 0
-	report := r.restore(t, first, backup, "--replace", "--audit-trail", filepath.Join(first.dir, "data", "audit"))
+	report := r.restore(t, first, backup, "--replace", "--audit-log", filepath.Join(first.dir, "data", "audit"))
 	events := fmt.Sprint(report.Reapply)
 	if len(report.Gaps) != 0 || !strings.Contains(events, "RevokeGrant") || !strings.Contains(events, "DisableKey") || !strings.Contains(fmt.Sprint(report.Lost), "CreateKey") {
 		t.Errorf("restore says %+v", report)
@@ -385,10 +385,10 @@ func drill(t *testing.T, keys int, name string, useHSM func(*process, string)) {
 	// Everything is lost except the snapshot and the recovery key.
 	other := r.configure()
 	useHSM(other, "trent-2")
-	if code, text := r.exitCode("operator", "snapshot", "restore", backup, "--accept-revival", "--config", other.config); code != 1 || !strings.Contains(text, "recovery key") {
+	if code, text := r.exitCode("operator", "snapshot", "restore", backup, "--accept-restoring-deleted-keys", "--config", other.config); code != 1 || !strings.Contains(text, "recovery key") {
 		t.Errorf("restore without the domain key: exit code %d, %s", code, text)
 	}
-	r.restore(t, other, backup, "--accept-revival", "--recovery-key", recovery, "--passphrase-file", passphrase)
+	r.restore(t, other, backup, "--accept-restoring-deleted-keys", "--recovery-key", recovery, "--passphrase-file", passphrase)
 	other.start()
 	other.await()
 	objects += r.same(t, other, inv)

@@ -29,7 +29,7 @@ func TestRestoreIntoAnotherKindOfHSM(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "region.snapshot")
 		r.must("operator", "snapshot", "save", file, "--config", from.config)
 		from.kill()
-		return []string{"operator", "snapshot", "restore", file, "--config", to.config, "--recovery-key", key, "--passphrase-file", passphrase, "--accept-revival"}
+		return []string{"operator", "snapshot", "restore", file, "--config", to.config, "--recovery-key", key, "--passphrase-file", passphrase, "--accept-restoring-deleted-keys"}
 	}
 
 	embedded := r.configure()

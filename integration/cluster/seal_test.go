@@ -120,7 +120,7 @@ func TestSealedNode(t *testing.T) {
 	p.says(t, "operator seal recover"+withKey, 0, "there was none")
 	fresh := r.configure()
 	fresh.protect(t, tpmSeal(sealtest.StartTPM(t), ""))
-	fresh.says(t, "operator snapshot restore "+snapshot+" --accept-revival"+withKey, 0, "")
+	fresh.says(t, "operator snapshot restore "+snapshot+" --accept-restoring-deleted-keys"+withKey, 0, "")
 	fresh.crashAndStart()
 	r.same(t, fresh, inv)
 

@@ -83,9 +83,9 @@ func TestCustodiansRestoreASealedRegion(t *testing.T) {
 	lost.kill()
 
 	p := r.configure()
-	restore := "operator snapshot restore " + old + " --accept-revival"
+	restore := "operator snapshot restore " + old + " --accept-restoring-deleted-keys"
 	p.says(t, restore+first.shares(2, 5), 1, "too few shares")
-	p.says(t, "operator snapshot restore "+target+" --accept-revival --dry-run"+first.shares(1, 3, 4), 0, "")
+	p.says(t, "operator snapshot restore "+target+" --accept-restoring-deleted-keys --dry-run"+first.shares(1, 3, 4), 0, "")
 	p.says(t, restore+first.shares(5, 2, 4), 0, "")
 	p.crashAndStart()
 	r.same(t, p, inv)

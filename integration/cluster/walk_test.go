@@ -200,7 +200,7 @@ func (w *walk) restore(r *regionOf) {
 	w.note("%s is restored from its snapshot %d of %d", r.name, n+1, len(w.saved[r]))
 	p := r.nodes[0]
 	p.kill()
-	report := r.restore(w.t, p, w.saved[r][n], "--replace", "--accept-revival", "--audit-trail", filepath.Join(p.dir, "data", "audit"))
+	report := r.restore(w.t, p, w.saved[r][n], "--replace", "--accept-restoring-deleted-keys", "--audit-log", filepath.Join(p.dir, "data", "audit"))
 	if report.Keyless {
 		w.note("%s had no signing key then", r.name)
 	}

@@ -12,11 +12,11 @@ import (
 // Other regions. One that is federated gets the material of shared keys, and is believed about who
 // its callers are.
 var (
-	ListRegions = row("GET /v1/regions", "ListRegions", Policy, "operator regions",
+	ListRegions = row("GET /v1/regions", "ListRegions", Policy, "operator region list",
 		func(ctx context.Context, b *Backend, _ None) ([]federation.RegionInfo, error) {
 			return b.Regions.List(ctx)
 		}).withCluster()
-	CreateFederationToken = row("POST /v1/regions/tokens", "CreateFederationToken", Named, "operator federate token",
+	CreateFederationToken = row("POST /v1/regions/tokens", "CreateFederationToken", Named, "operator region token create",
 		func(ctx context.Context, b *Backend, in FederationTokenRequest) (Token, error) {
 			ttl, err := parseTTL(in.TTL)
 			if err != nil {
@@ -33,15 +33,15 @@ var (
 		func(ctx context.Context, b *Backend, in ByName) (None, error) {
 			return None{}, b.Regions.WithdrawToken(ctx, in.Name)
 		}).withCluster()
-	FederateRegion = row("POST /v1/regions/accept", "FederateRegion", Named, "operator federate accept",
+	FederateRegion = row("POST /v1/regions/accept", "FederateRegion", Named, "operator region join",
 		func(ctx context.Context, b *Backend, in FederateRequest) (*federation.Accepted, error) {
 			return b.Regions.Accept(ctx, in.Token, in.DryRun)
 		}).withCluster()
-	ConfirmRegion = row("POST /v1/regions/{name}/confirm", "ConfirmRegion", Named, "operator federate confirm",
+	ConfirmRegion = row("POST /v1/regions/{name}/confirm", "ConfirmRegion", Named, "operator region confirm",
 		func(ctx context.Context, b *Backend, in ByName) (None, error) {
 			return None{}, b.Regions.Confirm(ctx, in.Name)
 		}).withCluster()
-	UnfederateRegion = row("DELETE /v1/regions/{name}", "UnfederateRegion", Policy, "operator unfederate",
+	UnfederateRegion = row("DELETE /v1/regions/{name}", "UnfederateRegion", Policy, "operator region remove",
 		func(ctx context.Context, b *Backend, in ByName) (None, error) {
 			return None{}, b.Regions.Unfederate(ctx, in.Name)
 		}).withCluster().escalatesIf(leavesHome)

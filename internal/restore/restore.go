@@ -130,7 +130,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 		return report, nil
 	}
 	if len(report.Gaps) > 0 && !r.AcceptRevival {
-		return report, exit.Held(fmt.Errorf("keys that were deleted and rights that were revoked since the snapshot could come back: %s. Give a complete --audit-trail, or accept that with --accept-revival", strings.Join(report.Gaps, "; ")))
+		return report, exit.Held(fmt.Errorf("keys that were deleted and rights that were revoked since the snapshot could come back: %s. Give a complete --audit-log, or accept that with --accept-restoring-deleted-keys", strings.Join(report.Gaps, "; ")))
 	}
 	// Stopping before the rule was turned on does not get around it.
 	waits := len(report.Gaps)+len(report.Returned) > 0 && (from.State.ConfirmationsRequired() || from.Latest.ConfirmationsRequired())

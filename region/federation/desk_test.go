@@ -321,7 +321,7 @@ func TestWhoStillHasToForget(t *testing.T) {
 	gone.Incarnation++
 	k.must(k.introduced(ctx, k.node.State(), c, []description{gone})) // only its introducer speaks for it
 	after(0, "")
-	after(remindAfter, "federate confirm "+lost)
+	after(remindAfter, "region confirm "+lost)
 	k.must(k.Confirm(ctx, lost))
 	after(0, "")
 	k.is("[]", slices.Collect(maps.Keys(told)))

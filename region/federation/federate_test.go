@@ -148,7 +148,7 @@ func TestFederation(t *testing.T) {
 	for range 2 { // once
 		b.remind(log, time.Now().Add(remindAfter), told)
 	}
-	if line := logged.String(); strings.Count(line, "WARN") != 1 || !strings.Contains(line, `command="trent operator federate confirm `+c.Region) {
+	if line := logged.String(); strings.Count(line, "WARN") != 1 || !strings.Contains(line, `command="trent operator region confirm `+c.Region) {
 		t.Errorf("that a region waits for consent: %s", line)
 	}
 	if info := b.info(c); info.By != a.Region || info.Authority != c.info(c).Authority {

@@ -41,7 +41,7 @@ func (r *Regions) ForgetRegion(ctx context.Context, name string, dryRun, force b
 		return nil, err
 	}
 	if (o.State == fsm.RegionIntroduced || o.State == fsm.RegionPending) && o.Fence == 0 {
-		return nil, fmt.Errorf("region %s is %s: there is nothing to forget; 'trent operator unfederate %s' takes it off the list", name, stateName(o.State), name)
+		return nil, fmt.Errorf("region %s is %s: there is nothing to forget; 'trent operator region remove %s' takes it off the list", name, stateName(o.State), name)
 	}
 	defer r.unhearUnlessLeading()
 	r.askForgotten(ctx, name)
@@ -212,7 +212,7 @@ func (r *Regions) remind(log *slog.Logger, now time.Time, told map[string]*remin
 			if !m.waiting && now.Sub(m.since) >= remindAfter {
 				m.waiting = true
 				log.Warn("federation: a region was introduced and waits for this operator's consent", "region", o.Name, "by", o.By,
-					"authority", fingerprint(o.CA), "command", "trent operator federate confirm "+o.Name)
+					"authority", fingerprint(o.CA), "command", "trent operator region confirm "+o.Name)
 			}
 			continue
 		}

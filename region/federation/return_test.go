@@ -193,10 +193,10 @@ func TestNewcomerOfAnOutdatedIntroducer(t *testing.T) {
 	if c.state(b) != "pending" {
 		t.Fatalf("the newcomer has it as %s", c.state(b))
 	}
-	if _, err := c.ForgetRegion(ctx, b.Region, false, false); err == nil || !strings.Contains(err.Error(), "trent operator unfederate eu-west-1") {
+	if _, err := c.ForgetRegion(ctx, b.Region, false, false); err == nil || !strings.Contains(err.Error(), "trent operator region remove eu-west-1") {
 		t.Errorf("a region that is pending was forgotten: %v", err)
 	}
-	if advice := strings.Join(PendingAdvice(c.Region), "\n"); !strings.Contains(advice, "trent operator federate token ap-south-1") {
+	if advice := strings.Join(PendingAdvice(c.Region), "\n"); !strings.Contains(advice, "trent operator region token create ap-south-1") {
 		t.Errorf("the advice is %s", advice)
 	}
 	if _, err := c.Accept(ctx, b.tokenFor(c), false); err != nil {

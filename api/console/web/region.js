@@ -41,7 +41,7 @@ export const region = () => h('div', null, head('Region', `${node.region}, serve
         commands(['Change one', 'trent operator quotas set NAME VALUE'])]),
       part('Other regions', '/v1/regions', (all) => [table('Other regions', ['Region', 'State', 'Last contact', 'Shared keys'], all.filter((/** @type {any} */ r) => r.state !== 'self').map((/** @type {any} */ r) => [
         own(r.region), badge(r.reachable ? r.state : `${r.state}, unreachable`, r.reachable ? 'good' : 'bad'), [r.lastContact ? relative(r.lastContact) : 'never', r.lagSeconds >= 1 && h('div', { class: 'quiet' }, `${number(Math.round(r.lagSeconds))} s behind`)], number(r.keysShared)]), 'This region stands alone.'),
-      commands(['Federate with another region', 'trent operator federate token REGION'])]))];
+      commands(['Federate with another region', 'trent operator region token create REGION'])]))];
 }));
 
 /** @param {Array<[string, string]>} all what it does, and the line */

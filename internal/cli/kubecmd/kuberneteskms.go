@@ -55,7 +55,8 @@ func Command() *cobra.Command {
 	f.StringVar(&endpoint, "endpoint", "", "URL of the key service (default: AWS_ENDPOINT_URL_KMS, or the profile's)")
 	f.StringVar(&region, "region", "", "region of the key (default: AWS_REGION, or the profile's)")
 	f.StringToStringVar(&p.Context, "encryption-context", nil, "encryption context, NAME=VALUE: for policies and the audit log; it can be changed later")
-	f.DurationVar(&p.Patience, "patience", time.Hour, "how long to report to API servers that all is well while the key service does not answer")
+	f.DurationVar(&p.Patience, "grace-period", time.Hour, "how long to report to API servers that all is well while the key service does not answer")
+	cli.RenamedFlag(cmd, "patience", "grace-period")
 	f.Var(&log, "log-format", "text or json")
 	_ = cmd.MarkFlagRequired("key") // fails for unknown flags only
 	cmd.PersistentFlags().StringVar(&socket, "socket", pluginSocket, "the Unix socket that API servers connect to")

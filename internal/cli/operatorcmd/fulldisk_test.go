@@ -214,7 +214,7 @@ func TestFailedRecoveryLeavesTheNode(t *testing.T) {
 	}
 	for _, args := range [][]string{
 		{"recover", "quorum", "--yes", "--config", conf},
-		{"snapshot", "restore", snapshot, "--replace", "--accept-revival", "--config", conf},
+		{"snapshot", "restore", snapshot, "--replace", "--accept-restoring-deleted-keys", "--config", conf},
 	} {
 		before := stored()
 		failThenSucceed(t, []int{5000, 20_000, 40_000, 70_000}, func(limit int) {

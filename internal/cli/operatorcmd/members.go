@@ -40,15 +40,21 @@ func joinTokenCommand() *cobra.Command {
 		},
 	}
 	f.Add(create)
-	create.Flags().DurationVar(&life, "life", membership.DefaultTokenLife, "how long the token is valid")
+	ttlFlag(create, &life)
 	cmd.AddCommand(create)
 	return cmd
 }
 
-// checkLife refuses an invalid --life as a mistake in the command line. The node enforces the upper limit.
+// ttlFlag adds --ttl to a command that creates a token.
+func ttlFlag(cmd *cobra.Command, ttl *time.Duration) {
+	cmd.Flags().DurationVar(ttl, "ttl", membership.DefaultTokenLife, "how long the token is valid")
+	cli.RenamedFlag(cmd, "life", "ttl")
+}
+
+// checkLife refuses an invalid --ttl as a mistake in the command line. The node enforces the upper limit.
 func checkLife(life time.Duration) error {
 	if life <= 0 {
-		return exit.Usage(fmt.Errorf("--life %s is not a duration such as 30m", life))
+		return exit.Usage(fmt.Errorf("--ttl %s is not a duration such as 30m", life))
 	}
 	return nil
 }

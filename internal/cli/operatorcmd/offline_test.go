@@ -30,7 +30,7 @@ func recoveries(t *testing.T) (*clitest.Served, [][]string) {
 	conf, _ := stoppedNode(t, s.File)
 	return s, [][]string{
 		{"operator", "recover", "quorum", "--yes", "--config", conf},
-		{"operator", "snapshot", "restore", snapshot, "--replace", "--accept-revival", "--config", conf},
+		{"operator", "snapshot", "restore", snapshot, "--replace", "--accept-restoring-deleted-keys", "--config", conf},
 	}
 }
 

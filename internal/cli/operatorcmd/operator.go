@@ -23,10 +23,12 @@ import (
 
 // Command returns trent operator.
 func Command() *cobra.Command {
-	return cli.Group("operator", "Set up and manage a node", initCommand(), accountCommand(), joinCommand(), joinTokenCommand(), envCommand(), checkCommand(), membersCommand(), nodesCommand(), removeCommand(), stepDownCommand(),
+	cmd := cli.Group("operator", "Set up and manage a node", initCommand(), accountCommand(), joinCommand(), joinTokenCommand(), envCommand(), checkCommand(), membersCommand(), nodesCommand(), removeCommand(), stepDownCommand(),
 		setBackTimeCommand(), statusCommand(), snapshotCommand(), hsmCommand(), sealCommand(), quotasCommand(), guardrailCommand(), rotateCommand(), recoveryKeyCommand(), operatorsCommand(), confirmationsCommand(), xksCommand(), recoverCommand(), debugCommand(),
-		federateCommand(), unfederateCommand(), regionsCommand(), regionCommand(), podCommand(), resetKeyPolicyCommand(),
+		regionCommand(), podCommand(), resetKeyPolicyCommand(),
 		approveCertificateCommand())
+	cmd.AddCommand(formerCommands()...)
+	return cmd
 }
 
 func initCommand() *cobra.Command {

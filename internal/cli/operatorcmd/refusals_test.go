@@ -78,7 +78,7 @@ func TestRestoreOfADamagedHeader(t *testing.T) {
 	other.DataDir = filepath.Join(dir, "data")
 	other.Audit = &config.Audit{Dir: filepath.Join(other.DataDir, "audit")}
 	writeNodeConfig(t, conf, &other)
-	_, err = s.Trent(s.ID, s.Secret, "operator", "snapshot", "restore", file, "--config", conf, "--accept-revival")
+	_, err = s.Trent(s.ID, s.Secret, "operator", "snapshot", "restore", file, "--config", conf, "--accept-restoring-deleted-keys")
 	if err == nil || exit.Code(err) != exit.CodeFailed || !strings.Contains(err.Error(), "digest does not match") {
 		t.Errorf("%v, exit code %d", err, exit.Code(err))
 	}
@@ -171,7 +171,7 @@ func TestSoleNodeFollowsTheAdvice(t *testing.T) {
 		}
 	}
 	writeNodeConfig(t, conf, s.File)
-	if out, err := s.Trent("", "", "operator", "snapshot", "restore", file, "--replace", "--config", conf, "--audit-trail", s.File.Audit.Dir); err != nil {
+	if out, err := s.Trent("", "", "operator", "snapshot", "restore", file, "--replace", "--config", conf, "--audit-log", s.File.Audit.Dir); err != nil {
 		t.Fatalf("snapshot restore --replace = %v: %s", err, out)
 	}
 	st, _, err := node.LoadStopped(s.File, true)

@@ -17,7 +17,7 @@ func regionRenewCommand() *cobra.Command {
 	cmd := admin.Command(&cobra.Command{
 		Use: "renew", Short: "Begin a new incarnation of this region, which others have forgotten", Args: cli.Arguments(cobra.NoArgs),
 		Long: "Begin a new incarnation of this region, as a restore does. With it, a region that was forgotten elsewhere comes back without a\n" +
-			"restore: it then federates again. 'federate accept' says when this is needed, and the lowest incarnation that the other region\n" +
+			"restore: it then federates again. 'region join' says when this is needed, and the lowest incarnation that the other region\n" +
 			"accepts. Until this region has heard everything from all regions that it is federated with, it is the primary of no multi-Region\n" +
 			"key, and the keys that it shares with them do not encrypt here.",
 	}, operator.BeginIncarnation, func([]string) operator.IncarnationRequest { return in }, printRenewal)

@@ -19,30 +19,31 @@ import (
 	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region/federation"
-	"github.com/trentkms/trent/region/membership"
 )
 
-// regionDone is the output of confirm and unfederate with --format json.
+// regionDone is the output of confirm and remove with --format json.
 type regionDone struct {
 	Region string `json:"region"`
 }
 
-func federateCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "federate", Short: "Federate with another region, so that multi-Region keys can be shared",
-		Long: "Federate with another region. Both operators consent: 'federate token REGION' in one region makes a token for the\n" +
-			"other one, and 'federate accept' there uses it. A region that is federated already introduces the newcomer to its\n" +
-			"other regions, whose operators consent with 'federate confirm'.",
-	}
-	cmd.AddCommand(federateTokenCommand(), federateAcceptCommand(), federateConfirmCommand())
+func regionCommand() *cobra.Command {
+	cmd := cli.Group("region", "Federate with other regions, to share keys and identities",
+		regionListCommand(), regionTokenCommand(), regionJoinCommand(), regionConfirmCommand(), regionRemoveCommand(),
+		regionForgetCommand(), regionRenewCommand(), regionTrustCommand(), regionHomeCommand(), regionShareCommand())
+	cmd.Long = "Federate with other regions, to share multi-Region keys and identities.\n\n" +
+		"Run 'region token create' in one region and 'region join' with that token in the other. If the\n" +
+		"first region already has peers, their operators accept the new one with 'region confirm'."
+	cmd.Example = `  trent operator region token create us-east-1 > token
+  trent operator region join --token-file token
+  trent operator region list`
 	return cmd
 }
 
-func federateTokenCommand() *cobra.Command {
+func regionTokenCreateCommand() *cobra.Command {
 	var f admin.Flags
 	var life time.Duration
 	cmd := &cobra.Command{
-		Use: "token REGION", Short: "Create a token with which the region of that name can federate with this one, once", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "create REGION", Short: "Create a token with which the region of that name can federate with this one, once", Args: cli.Arguments(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkLife(life); err != nil {
 				return err
@@ -58,16 +59,16 @@ func federateTokenCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().DurationVar(&life, "life", membership.DefaultTokenLife, "how long the token is valid")
+	ttlFlag(cmd, &life)
 	return cmd
 }
 
-func federateAcceptCommand() *cobra.Command {
+func regionJoinCommand() *cobra.Command {
 	var f admin.Flags
 	var file string
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "accept [TOKEN]", Short: "Federate with the region that issued a token", Args: cli.Arguments(cobra.MaximumNArgs(1)),
+		Use: "join [TOKEN]", Short: "Federate with the region that issued a token", Args: cli.Arguments(cobra.MaximumNArgs(1)),
 		Long: "Federate with the region that issued a token, and consent to the regions that it is federated with: they become federated\n" +
 			"once their operators confirm. With --dry-run it only shows them. Other users can see a token on the command line in the list\n" +
 			"of processes: prefer --token-file.",
@@ -134,14 +135,14 @@ func printAccepted(out io.Writer, a *federation.Accepted) error {
 	if err := t.Flush(); err != nil || a.DryRun || !slices.ContainsFunc(a.Regions, func(r federation.AcceptedRegion) bool { return r.State == "pending" }) {
 		return err
 	}
-	return terminal.Say(out, "\nThose that are pending must still consent; 'trent operator regions' shows the commands.\n")
+	return terminal.Say(out, "\nThose that are pending must still consent; 'trent operator region list' shows the commands.\n")
 }
 
-func federateConfirmCommand() *cobra.Command {
+func regionConfirmCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
 		Use: "confirm REGION", Short: "Consent to a region that another one has introduced", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Consent to a region that another one has introduced. 'trent operator regions' shows it with the fingerprint of its\n" +
+		Long: "Consent to a region that another one has introduced. 'trent operator region list' shows it with the fingerprint of its\n" +
 			"authority; compare that with what the region's own operator sees before you consent.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := operator.ConfirmRegion.Do(cmd.Context(), &f, byName(args)); err != nil {
@@ -157,10 +158,10 @@ func federateConfirmCommand() *cobra.Command {
 	return cmd
 }
 
-func unfederateCommand() *cobra.Command {
+func regionRemoveCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "unfederate REGION", Short: "End the federation with a region that no multi-Region key is shared with", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "remove REGION", Short: "End the federation with a region that no multi-Region key is shared with", Args: cli.Arguments(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := operator.UnfederateRegion.Do(cmd.Context(), &f, byName(args)); err != nil {
 				return err
@@ -175,14 +176,13 @@ func unfederateCommand() *cobra.Command {
 	return cmd
 }
 
-func regionsCommand() *cobra.Command {
+func regionListCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
-		Use: "regions", Short: "List this region and the regions that it knows", Args: cli.Arguments(cobra.NoArgs),
+		Use: "list", Short: "List this region and the regions that it knows", Args: cli.Arguments(cobra.NoArgs),
 	}, operator.ListRegions, nil, printRegions)
 }
 
-func regionCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "region", Short: "Manage other regions, federation tokens, and the home of identities"}
+func regionForgetCommand() *cobra.Command {
 	var in operator.ForgetRequest
 	forget := admin.Command(&cobra.Command{
 		Use: "forget REGION", Short: "Give up a region that is lost for good", Args: cli.Arguments(cobra.ExactArgs(1)),
@@ -195,8 +195,7 @@ func regionCommand() *cobra.Command {
 	}, printForgetting)
 	forget.Flags().BoolVar(&in.DryRun, "dry-run", false, "only show what would happen")
 	forget.Flags().BoolVar(&in.Force, "force", false, "forget the region although it is reachable")
-	cmd.AddCommand(forget, regionRenewCommand(), regionTrustCommand(), regionHomeCommand(), regionShareCommand(), regionTokenCommand())
-	return cmd
+	return forget
 }
 
 func printForgetting(w io.Writer, o *federation.Forgetting) error {
@@ -216,7 +215,7 @@ func printForgetting(w io.Writer, o *federation.Forgetting) error {
 	case err != nil:
 	case len(o.Elsewhere) > 0:
 		_, err = fmt.Fprintf(w, "Not done yet: it must also be forgotten in %s, by their operators:\n\n  trent operator region forget %s\n\n"+
-			"Until then no region takes over the keys whose primary it was. 'trent operator regions' shows which regions are left.\n",
+			"Until then no region takes over the keys whose primary it was. 'trent operator region list' shows which regions are left.\n",
 			strings.Join(o.Elsewhere, ", "), o.Region)
 	case !o.DryRun:
 		_, err = fmt.Fprintln(w, "No other region still has to forget it.")

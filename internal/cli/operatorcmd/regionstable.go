@@ -88,7 +88,7 @@ func regionNotes(r *federation.RegionInfo, here string) (notes []string) {
 		notes = append(notes, "its identities are decided here")
 	}
 	if r.By != "" {
-		notes = append(notes, "introduced by "+r.By+"; consent with 'trent operator federate confirm "+r.Region+"'")
+		notes = append(notes, "introduced by "+r.By+"; consent with 'trent operator region confirm "+r.Region+"'")
 	}
 	if len(r.StillKnownBy) > 0 {
 		notes = append(notes, "must also be forgotten in "+strings.Join(r.StillKnownBy, ", ")+": 'trent operator region forget "+r.Region+"' there")

@@ -18,16 +18,16 @@ func regionTokenCommand() *cobra.Command {
 	list := admin.Command(&cobra.Command{
 		Use: "list", Short: "List the valid tokens", Args: cli.Arguments(cobra.NoArgs),
 	}, operator.ListFederationTokens, nil, printRegionTokens)
-	cmd.AddCommand(list, withdrawTokenCommand())
+	cmd.AddCommand(regionTokenCreateCommand(), list, withdrawTokenCommand())
 	return cmd
 }
 
 func withdrawTokenCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "withdraw ID", Short: "Withdraw a token, so that nobody can federate with it", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "withdraw ID", SuggestFor: []string{"revoke", "delete"}, Short: "Withdraw a token, so that nobody can federate with it", Args: cli.Arguments(cobra.ExactArgs(1)),
 		Long: "Withdraw a token, by its id in 'trent operator region token list', so that nobody can federate with it any more. A federation\n" +
-			"that was made with it stays: 'trent operator unfederate' ends it.",
+			"that was made with it stays: 'trent operator region remove' ends it.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := operator.WithdrawFederationToken.Do(cmd.Context(), &f, byName(args)); err != nil {
 				return err

@@ -36,12 +36,12 @@ func snapshotRestoreCommand() *cobra.Command {
 			"nodes join as new ones. The server must not be running.\n\n" +
 			"A directory is a copy of the target of continuous backup: the segments in it are replayed onto its newest snapshot.\n\n" +
 			"The HSM must hold the domain key, or take it in by way of a recovery key. Give the audit logs written since the snapshot\n" +
-			"(--audit-trail, once for each node's): keys and material that were deleted since are not revived, and what was revoked or\n" +
-			"changed since is listed, to be done again. Without a trail that is complete the restore needs --accept-revival.\n\n" +
+			"(--audit-log, once for each node's): keys and material that were deleted since are not revived, and what was revoked or\n" +
+			"changed since is listed, to be done again. Without a trail that is complete the restore needs --accept-restoring-deleted-keys.\n\n" +
 			"Until the new state is complete the old one is not touched; what --replace replaces is kept beside it.",
-		Example: "  trent operator snapshot restore region.snapshot --audit-trail /backup/n1/audit\n" +
+		Example: "  trent operator snapshot restore region.snapshot --audit-log /backup/n1/audit\n" +
 			"  trent operator snapshot restore /backup/target --recovery-key recovery.key --passphrase-file passphrase --dry-run\n" +
-			"  trent operator snapshot restore /backup/target --until 2026-03-01T14:05:00Z --audit-trail /var/lib/trent/audit --replace",
+			"  trent operator snapshot restore /backup/target --until 2026-03-01T14:05:00Z --audit-log /var/lib/trent/audit --replace",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg, err := config.Load(path)
 			if err != nil {
@@ -70,8 +70,8 @@ func snapshotRestoreCommand() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&path, "config", "", config.Usage)
-	flags.StringArrayVar(&r.AuditLogs, "audit-trail", nil, "directory with the audit log of a node since the snapshot; can be given more than once")
-	flags.BoolVar(&r.AcceptRevival, "accept-revival", false, "restore although deleted keys and revoked rights may come back; it is audited")
+	flags.StringArrayVar(&r.AuditLogs, "audit-log", nil, "directory with the audit log of a node since the snapshot; can be given more than once")
+	flags.BoolVar(&r.AcceptRevival, "accept-restoring-deleted-keys", false, "restore although deleted keys and revoked rights may come back; it is audited")
 	flags.StringVar(&r.Confirmation, "confirmation", "", "what a second operator has made with 'trent operator confirmations restore DIGEST'")
 	flags.BoolVar(&r.AcceptUnusable, "accept-unusable-keys", false, "restore although the HSM cannot use every key; they stay in the state")
 	flags.BoolVar(&r.Replace, "replace", false, "replace the state that the data directory holds")
@@ -81,6 +81,8 @@ func snapshotRestoreCommand() *cobra.Command {
 	flags.StringArrayVar(&r.DeletedKeys, "restore-deleted-key", nil, "id or ARN of a key that returns although it was deleted since; can be given more than once")
 	flags.StringArrayVar(&recoveryFiles, "recovery-key", nil, "recovery key by which the HSM takes the domain key in; can be given more than once")
 	flags.StringArrayVar(&passphrases, "passphrase-file", nil, "file with the recovery key's passphrase, - for standard input; one for all keys, or one for each")
+	cli.RenamedFlag(cmd, "audit-trail", "audit-log")
+	cli.RenamedFlag(cmd, "accept-revival", "accept-restoring-deleted-keys")
 	newCAFlag(cmd, &r.NewCA)
 	custodians.add(cmd)
 	cli.FormatFlag(cmd, &form)
@@ -172,7 +174,7 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 		if report.Keyless {
 			terminal.Say(&b, "The snapshot is from before this region had its signing key. In each of them: trent operator region forget %s\n", report.Snapshot.Region)
 		}
-		terminal.Say(&b, "Federate anew with each: there 'trent operator federate token %s', here 'trent operator federate accept'.\n", report.Snapshot.Region)
+		terminal.Say(&b, "Federate anew with each: there 'trent operator region token create %s', here 'trent operator region join'.\n", report.Snapshot.Region)
 	}
 	switch {
 	case report.DryRun:

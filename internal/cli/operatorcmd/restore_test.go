@@ -36,7 +36,7 @@ func TestRestoreListsOperatorsRevocations(t *testing.T) {
 	s.Stop()
 	writeNodeConfig(t, conf, s.File)
 	restore := []string{"snapshot", "restore", file, "--replace", "--dry-run", "--config", conf}
-	if out := run(append(restore, "--audit-trail", s.File.Audit.Dir)...); !strings.Contains(out, "PutGuardrail") ||
+	if out := run(append(restore, "--audit-log", s.File.Audit.Dir)...); !strings.Contains(out, "PutGuardrail") ||
 		!strings.Contains(out, "1 change since then undone") || strings.Contains(out, "unknown") ||
 		!strings.Contains(out, "the audit logs end at 20") {
 		t.Errorf("restore with the audit log says\n%s\nwant PutGuardrail as the one change to do again, and where the log ends", out)

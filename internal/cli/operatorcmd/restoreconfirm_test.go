@@ -32,7 +32,7 @@ func TestSecondPersonForARestore(t *testing.T) {
 	s.Stop()
 	writeNodeConfig(t, conf, s.File)
 	restore := func(more ...string) error {
-		_, err := s.Trent(ann, annSecret, append([]string{"operator", "snapshot", "restore", file, "--config", conf, "--replace", "--accept-revival"}, more...)...)
+		_, err := s.Trent(ann, annSecret, append([]string{"operator", "snapshot", "restore", file, "--config", conf, "--replace", "--accept-restoring-deleted-keys"}, more...)...)
 		return err
 	}
 	if err := restore(); err == nil || exit.Code(err) != exit.CodeHeld || !strings.Contains(err.Error(), digest) {

@@ -85,10 +85,10 @@ func TestUntilUndoesAMistake(t *testing.T) {
 	}
 	stale := clitest.AuditLog(t, "n1", map[uint64]string{1: `"eventName":"CreateKey"`})
 	_ = refused(exit.CodeHeld, "unknown after 20")
-	_ = refused(exit.CodeHeld, "the audit logs end before the segments do", "--audit-trail", stale)
+	_ = refused(exit.CodeHeld, "the audit logs end before the segments do", "--audit-log", stale)
 	_ = refused(exit.CodeUsage, "a time with its zone", "--until", "yesterday")
 	back := func(to time.Time, key string, more ...string) []string {
-		return append([]string{"--until", to.Format(time.RFC3339Nano), "--audit-trail", f.Audit.Dir, "--restore-deleted-key", key}, more...)
+		return append([]string{"--until", to.Format(time.RFC3339Nano), "--audit-log", f.Audit.Dir, "--restore-deleted-key", key}, more...)
 	}
 	_ = refused(exit.CodeUsage, "not a key that", back(until, keys[2])...)
 	_ = refused(exit.CodeUsage, "it would be deleted again", back(scheduled, keys[0])...)
