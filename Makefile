@@ -14,7 +14,7 @@ VERSION := $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS := -X $(ROOT)/internal/node.Version=$(VERSION)
 PACKAGES := ./...
 
-.PHONY: package alerts kubernetes clients chart debian help build run cluster test check fmt vet staticcheck web web-modules unit race integration fuzz restore-drill backup-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
+.PHONY: package alerts kubernetes clients chart guides debian help build run cluster test check fmt vet staticcheck web web-modules unit race integration fuzz restore-drill backup-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
 
 help: ## list the commands
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
@@ -188,10 +188,14 @@ package: ## build the files of a release in dist/; KEY names the OpenPGP key tha
 	cd deploy/package && $(GO) run . -source ../.. -out ../../dist -key '$(KEY)' -only '$(ONLY)'
 
 # TRENT_DEBIAN names a directory that debootstrap has filled. The tests then use copies of it.
+guides: ## follow the install guides to three nodes and a second region, with real processes
+	@.ci/tools
+	TRENT_GUIDES=1 $(GO) test -count=1 -v -run '^TestGuide' ./integration/deploy
+
 debian: ## install, upgrade and remove the package in a separate Debian system (needs root)
 	@.ci/tools debian
 	$(MAKE) package ONLY=linux/amd64/cgo
-	TRENT_PACKAGES=$(CURDIR)/dist $(GO) test -count=1 -timeout 20m -v -run '^TestDebian' ./integration/deploy
+	TRENT_PACKAGES=$(CURDIR)/dist $(GO) test -count=1 -timeout 30m -v -run '^TestDebian' ./integration/deploy
 
 alerts: ## test the alert rules with promtool, also against scrapes of real nodes
 	@.ci/tools alerts

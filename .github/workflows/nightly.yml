@@ -35,6 +35,7 @@ jobs:
           - alerts
           - chart
           - kubernetes
+          - guides
           - debian
     steps:
       - uses: actions/checkout@v4

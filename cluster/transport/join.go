@@ -87,7 +87,7 @@ func RequestJoin(ctx context.Context, through Network, address string, pin [32]b
 }
 
 // A join token in text: a prefix that tells people and secret scanners what it is, then base64url of the pin and the
-// secret.
+// secret. After another dot it may have settings for the new node, which are no matter of this package.
 const (
 	tokenPrefix = "trent-join-1."
 	secretSize  = 32
@@ -105,9 +105,10 @@ func NewJoinToken(pin [32]byte, secret [secretSize]byte) JoinToken { return Join
 // ParseJoinToken reads the text of a token. The error does not show it.
 func ParseJoinToken(text string) (t JoinToken, err error) {
 	body, ok := strings.CutPrefix(strings.TrimSpace(text), tokenPrefix)
+	body, _, _ = strings.Cut(body, ".")
 	b, err := base64.RawURLEncoding.Strict().DecodeString(body)
 	if !ok || err != nil || len(b) != len(t.Pin)+secretSize {
-		return JoinToken{}, fmt.Errorf("transport: this is no join token, which begins with %q and has %d characters; copy all that 'trent operator join-token create' prints",
+		return JoinToken{}, fmt.Errorf("transport: this is no join token, which begins with %q and has at least %d characters; copy all that 'trent operator join-token create' prints",
 			tokenPrefix, len(tokenPrefix)+base64.RawURLEncoding.EncodedLen(len(t.Pin)+secretSize))
 	}
 	copy(t.Pin[:], b)

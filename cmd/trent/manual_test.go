@@ -38,7 +38,7 @@ func TestManualShowsCommandsThatExist(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, line := range prompted.FindAllStringSubmatch(string(text), -1) {
+		for _, line := range prompted.FindAllStringSubmatch(strings.ReplaceAll(string(text), "\\\n", ""), -1) {
 			if c := called.FindStringSubmatch(computed.ReplaceAllString(line[1], "x")); c != nil {
 				checked++
 				if err := whole(strings.Fields(c[1])); err != nil {

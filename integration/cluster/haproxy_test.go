@@ -52,7 +52,7 @@ func today(t testing.TB) manual {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "getting-started", "install.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "getting-started", "load-balancer.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

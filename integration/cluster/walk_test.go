@@ -18,7 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 )
 
-// The manual's procedures for regions that are restored, lost, come back and leave (docs/operations/multi-region.md), in any order, on real servers. The walk
+// The manual's procedures for regions that are restored, lost, come back and leave (docs/operations/lost-region.md), in any order, on real servers. The walk
 // does only what the manual, or the program's own answers and logs, tell an operator to do. It fails if none of them leads any further.
 
 // walk is some regions of one node each, and what has been done to them.

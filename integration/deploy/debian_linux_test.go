@@ -32,27 +32,38 @@ type debian struct {
 // newDebian makes a minimal system.
 func newDebian(t *testing.T) *debian {
 	t.Helper()
+	return debianFrom(t, os.Getenv(envDebian))
+}
+
+// debianFrom copies a system, or makes one if made is empty.
+func debianFrom(t *testing.T, made string) *debian {
+	t.Helper()
 	port, err := ports.Range(3 * 3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	d := &debian{t, filepath.Join(t.TempDir(), "root"), port}
-	d.bootstrap()
-	if err := syscall.Mount("proc", d.at("proc"), "proc", 0, ""); err != nil {
-		t.Fatalf("mount /proc: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(d.at("proc"), syscall.MNT_DETACH); err != nil {
-			t.Errorf("unmount /proc: %v", err)
-		}
-	})
+	d.bootstrap(made)
+	d.mount("proc", "proc", "proc", 0)
 	return d
 }
 
-// bootstrap installs the system from the machine's own mirror, or copies one.
-func (d *debian) bootstrap() {
+func (d *debian) mount(source, path, kind string, flags uintptr) {
 	d.t.Helper()
-	if made := os.Getenv(envDebian); made != "" {
+	if err := syscall.Mount(source, d.at(path), kind, flags, ""); err != nil {
+		d.t.Fatalf("mount /%s: %v", path, err)
+	}
+	d.t.Cleanup(func() {
+		if err := syscall.Unmount(d.at(path), syscall.MNT_DETACH); err != nil {
+			d.t.Errorf("unmount /%s: %v", path, err)
+		}
+	})
+}
+
+// bootstrap installs the system from the machine's own mirror, or copies one.
+func (d *debian) bootstrap(made string) {
+	d.t.Helper()
+	if made != "" {
 		if out, err := exec.Command("cp", "-a", made, d.root).CombinedOutput(); err != nil {
 			d.t.Fatalf("copy %s: %v\n%s", made, err, out)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/internal/nodeconfig"
 	"github.com/trentkms/trent/region/membership"
 )
 
@@ -49,6 +50,18 @@ func JoinWith(ctx context.Context, cfg *config.File, outside Outside, j membersh
 		return err
 	}
 	return os.Remove(filepath.Join(cfg.DataDir, joinKeyFile))
+}
+
+// levelTokenSettings is the feature level of release 0.3.0. Below it a node of an earlier release may
+// still join, and could not read a token with settings.
+const levelTokenSettings = 14
+
+// AddSettings appends the settings that the node runs with, as far as nodes share them, to a join token.
+func (n backend) AddSettings(token string) (string, error) {
+	if n.cluster.FeatureLevel() < levelTokenSettings {
+		return token, nil
+	}
+	return nodeconfig.AddSettings(token, n.cfg)
 }
 
 // clusterAddress returns the address at which other nodes reach this one.

@@ -33,6 +33,7 @@ type Backend struct {
 // Node is what only the assembled server can do. Each subject declares its part.
 type Node interface {
 	statusNode
+	membersNode
 	accountsNode
 	sealNode
 	snapshotsNode

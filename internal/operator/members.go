@@ -36,9 +36,17 @@ var (
 				return Token{}, err
 			}
 			token, expires, err := b.Members.NewToken(ctx, ttl)
+			if err == nil {
+				token, err = b.Node.AddSettings(token)
+			}
 			return Token{token, expires}, err
 		}).withOptionalBody()
 )
+
+type membersNode interface {
+	// AddSettings appends what a new node shares with this one to a join token.
+	AddSettings(token string) (string, error)
+}
 
 // RemoveMemberRequest is the request of RemoveMember.
 type RemoveMemberRequest struct {

@@ -38,11 +38,16 @@ const NoRecoveryKey = "this node is sealed, and the region has no recovery key: 
 
 // InitInto creates the region and writes the output of init to a file. Standard output, which may be logged, then contains no secret.
 func InitInto(ctx context.Context, cfg *config.File, recoveryKey []byte, file string) error {
+	return Into(file, func(deliver func(Region) error) error { return Init(ctx, cfg, recoveryKey, deliver) })
+}
+
+// Into writes what create, a call of Init, delivers to a file.
+func Into(file string, create func(deliver func(Region) error) error) error {
 	// The file is begun first: the credentials of a region that exists cannot be shown again.
 	var late error
 	err := durable.Replace(file, func(f *os.File) error {
 		written := false
-		err := Init(ctx, cfg, recoveryKey, func(r Region) error {
+		err := create(func(r Region) error {
 			err := json.NewEncoder(f).Encode(r) //nolint:gosec // the file is for the secret
 			written = err == nil
 			return err
@@ -108,7 +113,8 @@ func Init(ctx context.Context, cfg *config.File, recoveryKey []byte, deliver fun
 
 	}
 	if caps := n.Service().HSM().Capabilities(); recoveryKey != nil && !caps.CanTransport(hsm.WrapOAEPSHA256) && !caps.CanTransport(hsm.WrapOAEPSHA1) {
-		return exit.Held(errors.New("the HSM cannot wrap the domain key for a recovery key; if it has OAEP with SHA-1, allow_oaep_sha1_transport permits that"))
+		return exit.Held(errors.New("the HSM cannot wrap the domain key for a recovery key; if it has OAEP with SHA-1 only, like SoftHSM2, " +
+			"set allow_oaep_sha1_transport in the hsm block"))
 	}
 	id, secret := node.NewCredentials()
 	defer clear(secret)

@@ -120,7 +120,8 @@ func (m *Members) checkFit(ctx context.Context, st *fsm.State, in *joinRequest) 
 	both := func(mech hsm.WrapMechanism) bool { return own.CanTransport(mech) && other.CanTransport(mech) }
 	if len(in.Transport) > 0 && !both(hsm.WrapMechanism(in.Mechanism)) && !both(hsm.WrapOAEPSHA1) {
 		return fmt.Errorf("the HSMs have no mechanism for the domain key that both allow (the leader's: %v, the node's: %v); "+
-			"if one has OAEP with SHA-1 only, set allow_oaep_sha1_transport on this node and on all nodes of the region", own.Transport, other.Transport)
+			"if one has OAEP with SHA-1 only like SoftHSM2, %s", own.Transport, other.Transport,
+			sha1Advice(!other.CanTransport(hsm.WrapOAEPSHA1), !own.CanTransport(hsm.WrapOAEPSHA1)))
 	}
 	keys, err := region.UnusableKeys(st, func(mat hsm.Material) (string, error) {
 		use := hsm.KeyUse{Type: mat.Type, Usage: mat.Usage}
@@ -142,6 +143,19 @@ func (m *Members) checkFit(ctx context.Context, st *fsm.State, in *joinRequest) 
 	}
 	return fmt.Errorf("the node's HSM cannot serve these keys of the region:%s\nUse an HSM that can ('trent operator hsm' says what this one lacks), "+
 		"or join with --accept-unusable-keys and keep a node that serves them", region.ListUnusable(keys, listedKeys))
+}
+
+// sha1Advice tells the operator of a node that joins which side lacks the setting.
+func sha1Advice(joiner, leader bool) string {
+	const others = "on the nodes that are in the region already, and restart them"
+	where := "on this node"
+	switch {
+	case joiner && leader:
+		where += " and " + others
+	case leader:
+		where = others + "; this node has it"
+	}
+	return "set allow_oaep_sha1_transport = true in the hsm block " + where + ". Then join again with the same token"
 }
 
 // unwrappable says which keys this node's HSM cannot move to a new domain key version, "" if none.

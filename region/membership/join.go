@@ -51,7 +51,7 @@ func (m *Members) newToken(ctx context.Context, wish tokenWish) (given tokenGive
 		wish.Life = DefaultTokenLife
 	}
 	if wish.Life < time.Second || wish.Life > MaxTokenLife {
-		return given, fmt.Errorf("a join token lives for a second to %v", MaxTokenLife)
+		return given, fmt.Errorf("the TTL of a join token is between 1s and %v", MaxTokenLife)
 	}
 	st, err := m.EnsureAuthority(ctx)
 	if err != nil {
@@ -97,6 +97,8 @@ type joinAnswer struct {
 	certificates
 	// Domains are the domain key versions for the node's HSM.
 	Domains []domainFor `json:"domains"`
+	// NoSHA1 says that the leader's HSM does not wrap with SHA-1. Release 0.2.0 does not send it.
+	NoSHA1 *bool `json:"noSha1,omitempty"`
 }
 
 // domainFor is one domain key version, wrapped for the node, or by name only where the nodes share a partition.
@@ -159,6 +161,7 @@ func (m *Members) admit(ctx context.Context, in joinRequest) (out joinAnswer, er
 	}
 	m.log.Info("a node has joined", "node", in.NodeID, "address", in.Address)
 	out.ClusterID = m.node.Identity().ClusterID
+	out.NoSHA1 = new(!m.service.HSM().Capabilities().CanTransport(hsm.WrapOAEPSHA1))
 	for d := range m.node.State().DomainKeys() {
 		out.Domains = append(out.Domains, domainFor{ID: d.ID, Wrapped: wrappedFor(d, in.NodeID), Active: d.Active})
 	}
@@ -249,11 +252,11 @@ func (j *Joining) take(ctx context.Context, a *joinAnswer) (*Joined, error) {
 		return nil, err
 	}
 	if !bytes.Equal(pin[:], j.Token.Pin[:]) || creds.NodeID != j.NodeID || creds.ClusterID != a.ClusterID {
-		return nil, errors.New("the region's answer is not for this node; the join token may be of another authority")
+		return nil, errors.New("the region's answer is not for this node; the join token may be from another region")
 	}
 	out := &Joined{ClusterID: a.ClusterID, Credentials: creds}
 	for _, d := range a.Domains {
-		if err := importDomain(ctx, j.HSM, d); err != nil {
+		if err := a.importDomain(ctx, j.HSM, d); err != nil {
 			return nil, err
 		}
 		if d.Active {
@@ -266,7 +269,7 @@ func (j *Joining) take(ctx context.Context, a *joinAnswer) (*Joined, error) {
 	return out, nil
 }
 
-func importDomain(ctx context.Context, module hsm.Module, d domainFor) error {
+func (a *joinAnswer) importDomain(ctx context.Context, module hsm.Module, d domainFor) error {
 	has, err := module.HasDomain(ctx, hsm.DomainID(d.ID))
 	switch {
 	case err != nil:
@@ -274,7 +277,8 @@ func importDomain(ctx context.Context, module hsm.Module, d domainFor) error {
 	case has:
 		return nil
 	case d.Wrapped == nil:
-		return fmt.Errorf("this HSM cannot take the domain key %s in and does not hold it: share the partition of the other nodes, or use an HSM with a transport key, which some have only with allow_oaep_sha1_transport in the hsm block", d.ID)
+		return fmt.Errorf("this HSM cannot import the domain key %s. Either share the partition of the other nodes or, if it has OAEP with SHA-1 only "+
+			"like SoftHSM2, %s", d.ID, sha1Advice(true, a.NoSHA1 == nil || *a.NoSHA1))
 	}
 	if err := module.ImportDomain(ctx, hsm.DomainID(d.ID), d.Wrapped); err != nil {
 		return fmt.Errorf("import domain key %s: %w", d.ID, err)

@@ -55,6 +55,8 @@ type File struct {
 
 	// Path is the file that Load has read, "" for a configuration from elsewhere.
 	Path string
+	// Source is the text that Parse has read.
+	Source []byte
 	// Dev is set only by trent dev: at the operator API, the account's root user may then do what otherwise needs a named operator.
 	Dev bool
 }
@@ -230,12 +232,12 @@ func Parse(path string, src []byte) (*File, error) {
 	if diags := readSizes(parsed.Body); diags.HasErrors() {
 		return nil, diagError(p, diags)
 	}
-	var f File
+	f := File{Source: src}
 	if diags := gohcl.DecodeBody(parsed.Body, nil, &f); diags.HasErrors() {
 		return nil, diagError(p, diags)
 	}
 	if err := f.Complete(filepath.Dir(path)); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", locate(path, parsed.Body, err.Error()), err)
 	}
 	return &f, nil
 }
@@ -440,7 +442,7 @@ func (l *Listener) complete(base string) error {
 		return errors.New("give tls_cert_file and tls_key_file, or tls_names, or set plain_http = true (only behind a proxy on this machine)")
 	}
 	if len(l.Names) > 0 && !l.Issued {
-		return errors.New("tls_names are for a certificate of the region's own authority: they exclude tls_cert_file and plain_http")
+		return errors.New("tls_names are for a certificate from the region's CA: they exclude tls_cert_file and plain_http")
 	}
 	for _, name := range l.Names {
 		if net.ParseIP(name) == nil && !HostName(name) {

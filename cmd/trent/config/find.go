@@ -28,7 +28,11 @@ func Find(named string) (string, error) {
 		return path, nil
 	}
 	for _, path := range []string{here, system} {
-		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		_, err := os.Stat(path)
+		if path == here && errors.Is(err, fs.ErrPermission) {
+			continue // runuser stays in root's home, which the node's user cannot search
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
 			return path, nil // reading the file reports any other error
 		}
 	}

@@ -1,4 +1,4 @@
-# A region of Trent. One command installs it: docs/getting-started/install.md.
+# A region of Trent. One command installs it: docs/getting-started/install-kubernetes.md.
 
 # The number of nodes, each on its own machine: 1, 3 or 5. Before you lower it, remove nodes with 'trent operator remove'.
 replicas: 3

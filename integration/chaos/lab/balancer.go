@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// startBalancer runs HAProxy in front of the region's nodes, as docs/getting-started/install.md recommends: it checks each node's port.
+// startBalancer runs HAProxy in front of the region's nodes, as docs/getting-started/load-balancer.md recommends: it checks each node's port.
 func (r *Region) startBalancer() error {
 	path, err := exec.LookPath("haproxy")
 	if err != nil {

@@ -19,32 +19,6 @@ import (
 	"github.com/trentkms/trent/region/membership"
 )
 
-func joinTokenCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "join-token", Short: "Tokens with which nodes join the region"}
-	var f admin.Flags
-	var life time.Duration
-	create := &cobra.Command{
-		Use: "create", Short: "Create a token with which one node can join, once", Args: cli.Arguments(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkLife(life); err != nil {
-				return err
-			}
-			given, err := operator.CreateJoinToken.Call(cmd.Context(), &f, operator.JoinTokenRequest{TTL: life.String()})
-			if err != nil {
-				return err
-			}
-			return f.Print(cmd.OutOrStdout(), given, func(w io.Writer) error {
-				_, err := fmt.Fprintln(w, given.Token)
-				return err
-			})
-		},
-	}
-	f.Add(create)
-	ttlFlag(create, &life)
-	cmd.AddCommand(create)
-	return cmd
-}
-
 // ttlFlag adds --ttl to a command that creates a token.
 func ttlFlag(cmd *cobra.Command, ttl *time.Duration) {
 	cmd.Flags().DurationVar(ttl, "ttl", membership.DefaultTokenLife, "how long the token is valid")
