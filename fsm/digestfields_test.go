@@ -44,10 +44,8 @@ func TestDigestsCoverEveryField(t *testing.T) {
 		return signed.tells(d)
 	}, append(unsigned, "Account", "ID")...)
 
-	// A principal is its unique id if it has one, and else its ARN. RoleID cannot be added without a new command:
-	// applying a grant compares fingerprints.
-	notAsked := []string{"ID", "IssuingAccount", "CreatedAt", "Parent", "Version", "Grantee.RoleID", "Retiring.RoleID",
-		"Grantee.Plain", "Retiring.Plain"}
+	// A principal is its unique id if it has one, and else its ARN.
+	notAsked := []string{"ID", "IssuingAccount", "CreatedAt", "Parent", "Version", "Grantee.Plain", "Retiring.Plain"}
 	fieldtest.Covers(t, (*Grant).bySame, append(notAsked, "Grantee.ARN", "Retiring.ARN")...)
 	fieldtest.Covers(t, func(p *GrantPrincipal) []byte {
 		return (&Grant{Name: "n", Grantee: GrantPrincipal{ARN: p.ARN}}).bySame()

@@ -328,3 +328,31 @@ func TestCreateGrantChecks(t *testing.T) {
 
 // always lets a look-up go on.
 func always() bool { return true }
+
+// A grant for a session ends with the session's role, so it cannot stand for the same named grant
+// after the role was made anew. The commands that release 0.2.0 wrote keep their meaning.
+func TestNamedGrantOfALaterRole(t *testing.T) {
+	for _, of := range []func(*Grant) *GrantPrincipal{
+		func(g *Grant) *GrantPrincipal { return &g.Grantee }, func(g *Grant) *GrantPrincipal { return g.Retiring },
+	} {
+		forRole := func(id int, role string) Grant {
+			return newGrant(1, id, named, retiredBy, func(g *Grant) { of(g).RoleID = role }).Grant
+		}
+		l := newRegion(t)
+		l.ok(newKey(account1, 1))
+		first, later := forRole(1, "AROA1"), forRole(2, "AROA2")
+		eq(t, "the first grant's command", l.state().NewGrant(first).Kind(), KindCreateGrant)
+		l.ok(&CreateGrant{first})
+		if same := l.state().SameGrant(&later); same != nil {
+			t.Errorf("SameGrant(%+v) = %+v, want none", later, same)
+		}
+		l.refused(&CreateGrant{later}, now0, Stale, "the same grant exists")
+		l.ok(l.state().NewGrant(later))
+		for _, g := range []Grant{first, later} {
+			id := g.ID
+			g.ID = grantID(3)
+			eq(t, "the same grant", l.state().SameGrant(&g).ID, id)
+			l.refused(l.state().NewGrant(g), now0, Stale, "the same grant exists")
+		}
+	}
+}

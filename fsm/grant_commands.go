@@ -194,15 +194,16 @@ func (g *Grant) check(known GrantOps) error {
 
 // applyCreateGrant adds a grant to a key that can be used. A named grant is made once: a repeated request is answered with the existing
 // grant.
-func applyCreateGrant(t *tx, c *CreateGrant) outcome {
-	g := c.Grant
+func applyCreateGrant(t *tx, c *CreateGrant) outcome { return t.createGrant(c.Grant, t.alikeGrant) }
+
+func (t *tx) createGrant(g Grant, existing func(*Grant) *Grant) outcome {
 	k, out := t.enabled(&KeyRef{g.Account, g.KeyID})
 	switch {
 	case !out.ok():
 		return out
 	case t.anyGrant(g.ID) != nil:
 		return stale("the grant id is taken")
-	case g.Name != "" && t.sameGrant(&g) != nil:
+	case g.Name != "" && existing(&g) != nil:
 		return stale("the same grant exists")
 	case k.Manager == managedByCustomer && int(k.GrantCount) >= t.quotasOf(k.Account).GrantsPerKey:
 		return stale("the key's grants are at the quota")

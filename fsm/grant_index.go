@@ -10,7 +10,7 @@ import (
 //	key       account, key id, then 8 bytes of version: creation order
 //	grantee   account, key id, grantee, then its place (see Place)
 //	retiring  retiring principal, then 8 bytes of version
-//	same      account, key id, then a digest of name and parameters; named grants only
+//	same      account, key id, a digest of name and parameters, then 8 bytes for roles; named grants only
 
 func (g *Grant) primary() []byte  { return name1(nil, g.ID) }
 func (g *Grant) share(key string) { g.ID = key }
@@ -46,15 +46,26 @@ func (g *Grant) bySame() []byte {
 	if g.Name == "" {
 		return nil
 	}
-	return g.sameKey(nil)
+	roles := g.roles()
+	sum := sha256.Sum256(name2(nil, roles[0], roles[1]))
+	return append(g.alikeKey(), sum[:8]...)
 }
 
-func (g *Grant) sameKey(dst []byte) []byte {
+func (g *Grant) alikeKey() []byte {
 	sum := g.fingerprint()
-	return append(append(name2(dst, g.Account, g.KeyID), 0), sum[:]...)
+	return append(append(name2(nil, g.Account, g.KeyID), 0), sum[:]...)
 }
 
-// fingerprint digests what makes two named grants the same, each part behind its length.
+// roles returns the ids of the roles whose sessions are the grantee and the retiring principal.
+func (g *Grant) roles() [2]string {
+	if g.Retiring == nil {
+		return [2]string{g.Grantee.RoleID}
+	}
+	return [2]string{g.Grantee.RoleID, g.Retiring.RoleID}
+}
+
+// fingerprint digests what makes two named grants alike, each part behind its length. They are the
+// same if their roles are too.
 func (g *Grant) fingerprint() [sha256.Size]byte {
 	b := make([]byte, 0, 512)
 	part := func(s string) { b = append(binary.BigEndian.AppendUint32(b, uint32(len(s))), s...) }

@@ -27,9 +27,20 @@ func (v *view) grant(id string) *Grant {
 
 // sameGrant returns the grant on the same key with the same name and parameters.
 func (v *view) sameGrant(g *Grant) *Grant {
-	for same := range from[Grant](v, tableGrants, indexSame, g.sameKey(nil)) {
-		if same.Account == g.Account && same.KeyID == g.KeyID && same.fingerprint() == g.fingerprint() {
-			return same
+	if same := v.alikeFrom(g, g.bySame()); same != nil && same.roles() == g.roles() {
+		return same
+	}
+	return nil
+}
+
+// alikeGrant is sameGrant for sessions of any role that has or had the name, which is how the
+// commands before LevelSecrets compare.
+func (v *view) alikeGrant(g *Grant) *Grant { return v.alikeFrom(g, g.alikeKey()) }
+
+func (v *view) alikeFrom(g *Grant, start []byte) *Grant {
+	for alike := range from[Grant](v, tableGrants, indexSame, start) {
+		if alike.Account == g.Account && alike.KeyID == g.KeyID && alike.fingerprint() == g.fingerprint() {
+			return alike
 		}
 		break
 	}

@@ -31,6 +31,15 @@ func NewGrant(g Grant) Body {
 	return &CreateServiceGrant{g}
 }
 
+// NewGrant is like the function, but also adds a named grant for a session beside one for a session
+// of an earlier role of that name. The earlier commands take the two for the same.
+func (s *State) NewGrant(g Grant) Body {
+	if g.Name != "" && s.alikeGrant(&g) != nil {
+		return &CreateSecretGrant{g}
+	}
+	return NewGrant(g)
+}
+
 // LevelPlainServices is the feature level of GrantPrincipal.Plain. Such grants share CreateSecretGrant, the
 // command of that level.
 const LevelPlainServices = LevelSecrets

@@ -73,7 +73,8 @@ type PurgeSecrets struct {
 	Key KeyRef `cbor:"1,keyasint"`
 }
 
-// CreateSecretGrant is CreateGrant for a grant with operations on secrets, or with a GrantPrincipal.Plain.
+// CreateSecretGrant is CreateGrant for a grant with operations on secrets, with a GrantPrincipal.Plain,
+// or that differs from an existing one only by a RoleID.
 type CreateSecretGrant struct {
 	Grant Grant `cbor:"1,keyasint"`
 }
@@ -360,5 +361,5 @@ func (c *CreateSecretGrant) check() error {
 }
 
 func applyCreateSecretGrant(t *tx, c *CreateSecretGrant) outcome {
-	return applyCreateGrant(t, &CreateGrant{c.Grant})
+	return t.createGrant(c.Grant, t.sameGrant)
 }

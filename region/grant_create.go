@@ -206,7 +206,7 @@ func (s *Service) CreateGrant(ctx context.Context, c *Call, in *CreateGrantInput
 	if err != nil {
 		return nil, err
 	}
-	res, err := s.Propose(ctx, c, fsm.NewGrant(*g), out)
+	res, err := s.Propose(ctx, c, c.State.NewGrant(*g), out)
 	if err != nil {
 		return nil, err
 	}
