@@ -188,4 +188,5 @@ func (c *Cluster) change(ctx context.Context, h *HSM, order [][]byte, next []byt
 const (
 	firstPause   = 250 * time.Millisecond
 	longestPause = 30 * time.Second
+	wantedPause  = time.Second // the longest while calls need the HSM
 )

@@ -29,11 +29,15 @@ type (
 type refusing struct {
 	codes codes
 	calls []string
+	once  bool // each code is returned only once
 }
 
 func (k *refusing) call(name string) error {
 	k.calls = append(k.calls, name)
 	if code, ok := k.codes[name]; ok {
+		if k.once {
+			delete(k.codes, name)
+		}
 		return code
 	}
 	return nil
@@ -64,6 +68,9 @@ func (k *refusing) GetTokenInfo(slot uint) (pkcs11.TokenInfo, error) {
 
 func (k *refusing) FindObjects(handle, int) ([]object, bool, error) {
 	if _, empty := k.codes["empty"]; empty {
+		if k.once {
+			delete(k.codes, "empty")
+		}
 		return nil, false, nil
 	}
 	return []object{1}, false, nil
@@ -84,7 +91,10 @@ func TestWorkerCauses(t *testing.T) {
 		{ops{opLogin, opLogin}, codes{"login": pkcs11.CKR_USER_ALREADY_LOGGED_IN}, 0, "open login login"},
 		{ops{opLogin}, codes{"login": refused}, LoginRefused, "open login"},
 		{ops{opLogin}, codes{"login": vague}, Unreachable, "open" + strings.Repeat(" login token", 5)},
-		{ops{opRandom}, codes{"open": vague}, Failed, "open token random"},
+		{ops{opRandom}, codes{"open": vague}, Failed, "open token random open token random"},
+		{ops{opEncrypt}, codes{"begin": pkcs11.CKR_USER_NOT_LOGGED_IN}, Unreachable, "open find begin token random close open begin token random close"},
+		{ops{opDecrypt}, codes{"gcm": vague}, InvalidCiphertext, "open find begin gcm token random close open begin gcm token random close"},
+		{ops{opFind}, codes{"empty": 0}, KeyMissing, "open find token random close open find token random close"},
 		{ops{opRandom, opRandom}, codes{"random": vague, "token": vague}, Unreachable, "open random token close open random token close"},
 		{ops{opHealth}, codes{"random": vague}, Unreachable, "token random"},
 		{ops{opGenerate, opEncrypt, opFind, opDestroy, opDecrypt}, nil, 0, "open find begin gcm find find destroy find begin gcm"},
@@ -93,7 +103,7 @@ func TestWorkerCauses(t *testing.T) {
 		{ops{opEncrypt}, codes{"begin": stale}, Failed, "open find begin close open find begin close"},
 		{ops{opDecrypt}, codes{"begin": refused}, Failed, "open find begin close"},
 		{ops{opDecrypt}, codes{"gcm": ckrAEADDecryptFailed}, InvalidCiphertext, "open find begin gcm close"},
-		{ops{opDecrypt}, codes{"gcm": vague, "token": vague}, Unreachable, "open find begin gcm token token close"},
+		{ops{opDecrypt}, codes{"gcm": vague, "token": vague}, Unreachable, "open find begin gcm token close"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			k, w, begun := &refusing{codes: c.codes}, new(worker), time.Now()
@@ -133,6 +143,21 @@ func TestWorkerCauses(t *testing.T) {
 				t.Errorf("%q, then %v; want %q", got, k.calls, c.want)
 			}
 		})
+	}
+}
+
+// TestTokenAwayForOneCall: a token that is back when the worker asks it has refused nothing.
+func TestTokenAwayForOneCall(t *testing.T) {
+	for _, call := range []string{"open", "find", "empty", "begin", "gcm"} {
+		for _, code := range []pkcs11.Error{pkcs11.CKR_GENERAL_ERROR, pkcs11.CKR_TOKEN_NOT_RECOGNIZED, pkcs11.CKR_SESSION_HANDLE_INVALID} {
+			for _, op := range []operation{opEncrypt, opDecrypt} {
+				w := new(worker)
+				w.token.Store(&token{ck: &refusing{codes: codes{call: code}, once: true}, keys: map[string]object{}})
+				if a := w.do(&request{Operation: op, Key: keyID, IV: make([]byte, ivSize)}); a.Cause != 0 {
+					t.Errorf("operation %d with one %v at %q: %v (%s), want success", op, code, call, a.Cause, a.Detail)
+				}
+			}
+		}
 	}
 }
 
@@ -295,6 +320,31 @@ func TestPaceOfAttempts(t *testing.T) {
 		want(t, "closed", s.Destroy(t.Context(), keyID), Closed)
 		if n := strings.Count(log.String(), "again_in"); n != 9 {
 			t.Errorf("%d attempts", n)
+		}
+	})
+}
+
+// TestCallsHastenAttempts: however long an HSM has been away, it is tried once a second while calls need it.
+func TestCallsHastenAttempts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := (&Cluster{HSMs: []HSM{{}}, Logger: slog.New(slog.DiscardHandler)}).Open(nil)
+		defer s.Close()
+		time.Sleep(70 * time.Second)
+		attempts := 0
+		for range 143 {
+			s.mu.Lock()
+			changed := s.changed
+			s.mu.Unlock()
+			_, err := s.Random(t.Context(), 1)
+			want(t, "Random", err, Failed)
+			select {
+			case <-changed:
+				attempts++
+			case <-time.After(70 * time.Millisecond): // never at the instant of an attempt
+			}
+		}
+		if attempts < 9 || attempts > 11 {
+			t.Errorf("%d attempts during about 10 s of calls, want one a second", attempts)
 		}
 	})
 }

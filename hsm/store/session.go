@@ -27,6 +27,8 @@ type Session struct {
 // link is the connection to one HSM.
 type link struct {
 	hsm *HSM
+	// wanted holds an element if a call has missed the HSM since the last attempt to reach it.
+	wanted chan struct{}
 
 	// What follows is guarded by the session's mu.
 	process *process // nil while the HSM is away
@@ -38,7 +40,7 @@ func (c *Cluster) Open(password func(ctx context.Context) ([]byte, error)) *Sess
 	ctx, end := context.WithCancel(context.Background())
 	s := &Session{cluster: c, password: password, end: end, changed: make(chan struct{})}
 	for i := range c.HSMs {
-		l := &link{hsm: &c.HSMs[i]}
+		l := &link{hsm: &c.HSMs[i], wanted: make(chan struct{}, 1)}
 		s.links = append(s.links, l)
 		s.ended.Go(func() { s.keep(ctx, l) })
 	}
@@ -53,12 +55,17 @@ func (s *Session) Close() {
 
 // keep keeps a worker running for an HSM until ctx ends.
 func (s *Session) keep(ctx context.Context, l *link) {
-	pause := firstPause
+	pause, early := firstPause, false
 	for {
 		begun := time.Now()
+		select {
+		case <-l.wanted:
+		default:
+		}
 		p, err := s.connect(ctx, l)
 		if err == nil {
 			s.set(l, p, nil)
+			early = false
 			if err = s.watch(ctx, l, p); ctx.Err() != nil {
 				s.set(l, nil, errClosed)
 				p.close()
@@ -79,12 +86,36 @@ func (s *Session) keep(ctx context.Context, l *link) {
 		if time.Since(begun) > longestPause {
 			pause = firstPause
 		}
-		log.Warn("an HSM of a custom key store does not answer", "again_in", pause)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !early {
+			log.Warn("an HSM of a custom key store does not answer", "again_in", pause)
 		}
+		early = l.rest(ctx, pause)
 		pause = min(2*pause, longestPause)
+	}
+}
+
+// rest waits for the next attempt, and reports whether a call has brought it forward.
+func (l *link) rest(ctx context.Context, pause time.Duration) (early bool) {
+	var wanted chan struct{}
+	for soon, due := time.After(wantedPause), time.After(pause); ; {
+		select {
+		case <-soon:
+			wanted = l.wanted
+		case <-wanted:
+			return true
+		case <-due:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// want says that a call has missed the HSM.
+func (l *link) want() {
+	select {
+	case l.wanted <- struct{}{}:
+	default:
 	}
 }
 
@@ -170,8 +201,14 @@ func (s *Session) reached(ctx context.Context) ([]*link, error) {
 		}
 		changed := s.changed
 		s.mu.Unlock()
-		if len(up) > 0 || !trying {
+		if len(up) > 0 {
 			return up, err
+		}
+		for _, l := range s.links {
+			l.want()
+		}
+		if !trying {
+			return nil, err
 		}
 		select {
 		case <-changed:
@@ -189,6 +226,7 @@ func (s *Session) ask(ctx context.Context, l *link, within time.Duration, r requ
 	p, err := l.process, l.err
 	s.mu.Unlock()
 	if p == nil {
+		l.want()
 		return nil, cmp.Or(err, errWaiting)
 	}
 	return p.ask(ctx, within, &r)

@@ -131,8 +131,22 @@ func (t *token) setPIN(old, next []byte) error {
 	return said("C_SetPIN", t.ck.SetPIN(t.anchor, text(old), text(next)))
 }
 
-// session runs f with a session that nobody else uses.
-func (t *token) session(f func(s pkcs11.SessionHandle) error) (err error) {
+// doubtful is the error of a call after which the token answered. It may have been away for just
+// that call: the error only holds if the call meets it again.
+type doubtful struct{ error }
+
+func (d doubtful) Unwrap() error { return d.error }
+
+// session runs f with a session that nobody else uses, and once more if its error is doubtful.
+func (t *token) session(f func(s pkcs11.SessionHandle) error) error {
+	err := t.try(f)
+	if _, again := errors.AsType[doubtful](err); again {
+		err = t.try(f)
+	}
+	return err
+}
+
+func (t *token) try(f func(s pkcs11.SessionHandle) error) (err error) {
 	var s pkcs11.SessionHandle
 	t.objects.Lock()
 	if n := len(t.idle); n > 0 {
@@ -161,10 +175,14 @@ func (t *token) judge(call string, err error) error {
 		return nil
 	}
 	e := said(call, err)
-	if CauseOf(e) == Unreachable && t.answers() {
-		return refusal{failure(Failed, "%s: %v", call, err), err}
+	if CauseOf(e) != Unreachable || !t.answers() {
+		return e
 	}
-	return e
+	// The other return values say that token, session or login are lost, which only a new worker mends.
+	if is(err, pkcs11.CKR_GENERAL_ERROR, pkcs11.CKR_FUNCTION_FAILED, pkcs11.CKR_DEVICE_ERROR, pkcs11.CKR_DEVICE_MEMORY, pkcs11.CKR_HOST_MEMORY) {
+		e = refusal{failure(Failed, "%s: %v", call, err), err}
+	}
+	return doubtful{e}
 }
 
 // answers reports whether the token is there and lets its user work.
@@ -219,7 +237,7 @@ func (t *token) find(s pkcs11.SessionHandle, id []byte) (pkcs11.ObjectHandle, er
 	case len(found) == 0 && !t.answers():
 		return 0, failure(Unreachable, "the token finds nothing and does not answer")
 	case len(found) == 0:
-		return 0, &Error{Cause: KeyMissing}
+		return 0, doubtful{&Error{Cause: KeyMissing}}
 	}
 	if len(t.keys) >= maxHandles {
 		clear(t.keys)
@@ -325,9 +343,14 @@ func (t *token) decrypt(id, aad, iv, ciphertext []byte) (out []byte, err error) 
 			}
 			out, err = t.ck.Decrypt(s, ciphertext)
 			// How a token says that the tag is wrong differs from vendor to vendor.
-			if is(err, pkcs11.CKR_ENCRYPTED_DATA_INVALID, pkcs11.CKR_ENCRYPTED_DATA_LEN_RANGE, ckrAEADDecryptFailed, pkcs11.CKR_DATA_INVALID) ||
-				is(err, pkcs11.CKR_GENERAL_ERROR, pkcs11.CKR_FUNCTION_FAILED) && t.answers() {
+			if is(err, pkcs11.CKR_ENCRYPTED_DATA_INVALID, pkcs11.CKR_ENCRYPTED_DATA_LEN_RANGE, ckrAEADDecryptFailed, pkcs11.CKR_DATA_INVALID) {
 				return failure(InvalidCiphertext, "C_Decrypt: %v", err)
+			}
+			if is(err, pkcs11.CKR_GENERAL_ERROR, pkcs11.CKR_FUNCTION_FAILED) {
+				if !t.answers() {
+					return said("C_Decrypt", err)
+				}
+				return doubtful{failure(InvalidCiphertext, "C_Decrypt: %v", err)}
 			}
 			return t.judge("C_Decrypt", err)
 		})
