@@ -118,12 +118,13 @@ func TestRegionsApart(t *testing.T) {
 // to investigate it.
 func TestFindsWhatIsPlanted(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes half a minute")
+		t.Skip("starts nodes")
 	}
 	o := shortRun(t)
 	o.Bugs, o.Faults, o.Workloads, o.Duration, o.Rounds, o.quiet = planted.StaleKeyState, "none", "lifecycle", 12*time.Second, 0, true
+	o.sign = unexplained("lifecycle", succeeded)
 	res, err := o.run(t.Context())
-	if !errors.Is(err, errAnomalies) || len(res.Anomalies) == 0 {
+	if !errors.Is(err, errAnomalies) || len(o.sign.among(res.Anomalies)) == 0 {
 		t.Fatalf("the planted fault was not found: %v", err)
 	}
 	for _, name := range []string{"run.json", "run.log", "report.md", "report.html", "history.jsonl", "nodes/r1n1/log", "nodes/r1n1/disk/data/node-id"} {

@@ -101,8 +101,8 @@ type options struct {
 	Out                                   string `json:"-"`
 	// hold bounds how long leaders are stopped in F-P1.
 	hold [2]time.Duration
-	// recovery, if set, replaces the usual time within which nodes must serve after a fault.
-	recovery time.Duration
+	// sign, if set, ends the run as soon as it shows.
+	sign *sign
 	// binary, if set, is the binary to test, and helper the command that serves disks.
 	binary string
 	helper []string

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,9 +17,10 @@ import (
 	"github.com/trentkms/trent/integration/planted"
 )
 
-// hunt says how a planted fault is looked for. The zero values are those of a short run of everything.
+// hunt says how a planted fault is looked for. Zero values mean none.
 type hunt struct {
-	bug string
+	bug  string
+	sign *sign
 	// nodes are those that it is planted in, all if empty.
 	nodes string
 	// faults and workloads are those of the runs. rounds, if set, takes the place of traffic.
@@ -27,10 +29,9 @@ type hunt struct {
 	scenarios         string // all if empty
 	// snapshot is the number of entries between snapshots.
 	snapshot int
-	length   time.Duration
-	// recovery shortens the wait for a region that the fault may stop for good.
-	recovery time.Duration
-	// regions is the number of regions, 1 if 0.
+	// length replaces the usual length of a run.
+	length time.Duration
+	// regions is the number of regions, each of one node. If 0, there is one of the usual size.
 	regions int
 	// liar adds a region that lies.
 	liar bool
@@ -38,39 +39,47 @@ type hunt struct {
 	runs int
 }
 
-// hunts lists the planted faults and how to find each. A table in docs/internals/chaos.md says what found them.
+// succeeded follows the name of a call that was answered with success.
+const succeeded = `.* -> ok`
+
+// uses are the calls of the workloads that use a key.
+const uses = `(Encrypt|Decrypt|GenerateDataKey|Sign|Verify|GenerateMac|VerifyMac)`
+
+// hunts lists the planted faults and how to find each.
 var hunts = []hunt{
-	{bug: planted.VerifyLeader, rounds: 60, scenarios: "F-P2", runs: 3},
-	{bug: planted.CountNonvoters, nodes: "4,5", rounds: 12, scenarios: "F-P2n"},
-	{bug: planted.LocalReads, faults: "slow-apply,pause", workloads: "lifecycle,aliases"},
-	{bug: planted.JoinRunningRound, faults: "slow-apply,delay", workloads: "lifecycle,aliases", runs: 6},
-	{bug: planted.AckUnknown, faults: "kill,isolate", workloads: "lifecycle,aliases,storm"},
-	{bug: planted.UnknownIsRefusal, faults: "kill,isolate", workloads: "lifecycle,aliases,storm", runs: 6},
-	{bug: planted.AckBeforeSync, faults: "kill-all", workloads: "lifecycle,ledger", recovery: 15 * time.Second},
-	{bug: planted.SkipReadSet, faults: "none", workloads: "rights", runs: 6},
-	{bug: planted.ForgetRetryIDs, faults: "kill,lost-answers", workloads: "storm,digests", snapshot: 40},
-	{bug: planted.IgnoreRetryIDs, faults: "lost-answers", workloads: "storm"},
-	{bug: planted.SnapshotDropsRow, faults: "kill", workloads: "rights,storm,digests", snapshot: 40},
-	{bug: planted.MissDisable, nodes: "2", faults: "none", workloads: "lifecycle,digests"},
-	{bug: planted.MissRevoke, nodes: "3", faults: "none", workloads: "rights,digests"},
-	{bug: planted.ApplyDiffers, faults: "none", workloads: "lifecycle,digests"},
-	{bug: planted.StaleAlias, faults: "none", workloads: "aliases"},
-	{bug: planted.StalePolicy, faults: "none", workloads: "rights"},
-	{bug: planted.StaleKeyState, faults: "none", workloads: "lifecycle"},
-	{bug: planted.ImmortalAccessKey, faults: "none", workloads: "rights"},
-	{bug: planted.AliasTaken, faults: "none", workloads: "aliases"},
-	{bug: planted.FirstMaterial, faults: "none", workloads: "rotation"},
-	{bug: planted.LocalClock, faults: "clock", workloads: "imports", runs: 6},
-	{bug: planted.DropAudit, faults: "none", workloads: "lifecycle,audit"},
-	{bug: planted.TwoPrimaries, faults: "none", workloads: "regions", regions: 2},
-	{bug: planted.IgnoreLevels, faults: "upgrade", workloads: "lifecycle", length: 40 * time.Second},
-	{bug: planted.KeepRemoved, faults: "none", workloads: "identities", regions: 2},
-	{bug: planted.OlderIdentities, faults: "none", workloads: "identities", regions: 2},
-	{bug: planted.EarlyAnswer, faults: "none", workloads: "identities", regions: 2},
-	{bug: planted.ImmortalSession, faults: "none", workloads: "identities", regions: 2},
-	{bug: planted.BelieveAnybody, faults: "none", workloads: "regions", regions: 2, liar: true},
-	{bug: planted.UninvitedReplicas, faults: "none", workloads: "regions", regions: 2, liar: true},
-	{bug: planted.EarlyMaterial, faults: "region-alone,regions-apart", workloads: "regions", regions: 2},
+	{bug: planted.VerifyLeader, sign: usedDisabled, rounds: 60, scenarios: "F-P2"},
+	{bug: planted.CountNonvoters, sign: usedDisabled, nodes: "4,5", rounds: 12, scenarios: "F-P2n"},
+	{bug: planted.LocalReads, sign: unexplained("lifecycle|aliases", ""), faults: "slow-apply,pause", workloads: "lifecycle,aliases"},
+	{bug: planted.JoinRunningRound, sign: unexplained("lifecycle|aliases", ""), faults: "slow-apply,delay", workloads: "lifecycle,aliases", runs: 6},
+	{bug: planted.AckUnknown, sign: unexplained("lifecycle|aliases", ""), faults: "kill,isolate", workloads: "lifecycle,aliases", runs: 6},
+	{bug: planted.UnknownIsRefusal, sign: unexplained("lifecycle|aliases", `.*"The change was refused`), faults: "kill,isolate", workloads: "lifecycle,aliases", runs: 6},
+	{bug: planted.AckBeforeSync, sign: lostEntries, faults: "kill-all", workloads: "ledger"},
+	{bug: planted.SkipReadSet, sign: unexplained("rights", ""), workloads: "rights", runs: 6},
+	{bug: planted.ForgetRetryIDs, sign: statesDiffer, faults: "kill", workloads: "storm,digests", snapshot: 40},
+	{bug: planted.IgnoreRetryIDs, sign: madeTwice, faults: "lost-answers", workloads: "storm"},
+	{bug: planted.SnapshotDropsRow, sign: shows(`storm: grants: a walk misses`), faults: "kill", workloads: "storm", snapshot: 40},
+	{bug: planted.MissDisable, sign: unexplained("lifecycle", uses+succeeded), nodes: "2", workloads: "lifecycle"},
+	{bug: planted.MissRevoke, sign: unexplained("rights", ""), nodes: "3", workloads: "rights"},
+	{bug: planted.ApplyDiffers, sign: unexplained("lifecycle", "DescribeKey"+succeeded), workloads: "lifecycle"},
+	{bug: planted.StaleAlias, sign: unexplained("aliases", succeeded), workloads: "aliases"},
+	{bug: planted.StalePolicy, sign: unexplained("rights", ""), workloads: "rights"},
+	{bug: planted.StaleKeyState, sign: unexplained("lifecycle", uses+succeeded), workloads: "lifecycle"},
+	{bug: planted.ImmortalAccessKey, sign: unexplained("rights", ""), workloads: "rights"},
+	{bug: planted.AliasTaken, sign: unexplained("aliases", "CreateAlias"+succeeded), workloads: "aliases"},
+	{bug: planted.FirstMaterial, sign: showsLate(`rotation: .*: not linearizable`), workloads: "rotation"},
+	{bug: planted.DisabledKeyring, sign: shows(`ledger: a secret is released after its keyring was disabled`), workloads: "ledger"},
+	{bug: planted.LocalClock, sign: unexplained("imports", ""), faults: "clock", workloads: "imports", runs: 6},
+	{bug: planted.DropAudit, sign: showsLate(`audit: succeeded and is not recorded`), workloads: "lifecycle,audit"},
+	{bug: planted.TwoPrimaries, sign: unexplained("regions", succeeded), workloads: "regions", regions: 2},
+	// Only a leader of the next version uses its command, so the leader must change.
+	{bug: planted.IgnoreLevels, sign: showsLate(`nemesis: .* committed while a node did not know it`), faults: "upgrade,transfer", length: 40 * time.Second},
+	{bug: planted.KeepRemoved, sign: wrongIdentity(""), workloads: "identities", regions: 2},
+	{bug: planted.OlderIdentities, sign: wrongIdentity(""), workloads: "identities", regions: 2},
+	{bug: planted.EarlyAnswer, sign: wrongIdentity(""), workloads: "identities", regions: 2},
+	{bug: planted.ImmortalSession, sign: wrongIdentity(`Encrypt .*issuer=` + succeeded), workloads: "identities", regions: 2},
+	{bug: planted.BelieveAnybody, sign: strangerHolds, workloads: "regions", regions: 2, liar: true},
+	{bug: planted.UninvitedReplicas, sign: strangerHolds, workloads: "regions", regions: 2, liar: true},
+	{bug: planted.EarlyMaterial, sign: shows(`regions: .* an acknowledged ciphertext is refused`), faults: "region-alone,regions-apart", workloads: "regions", regions: 2},
 }
 
 // caught is the result of a hunt.
@@ -79,8 +88,7 @@ type caught struct {
 	run  int // the number of the run that found the fault, 0 if none did
 	seed int64
 	took time.Duration
-	what string // the first anomaly
-	by   []string
+	what string // the anomaly, or why the last run failed
 }
 
 // huntAll looks for every planted fault, or those named, and returns an error if one is not found.
@@ -116,7 +124,7 @@ func huntAll(ctx context.Context, o options, names []string) error {
 		}
 	}
 	var table strings.Builder
-	table.WriteString("| planted fault | found by | in run | after | what was seen |\n|---|---|---|---|---|\n")
+	table.WriteString("| planted fault | in run | after | what was seen |\n|---|---|---|---|\n")
 	for _, c := range all {
 		table.WriteString(c.row() + "\n")
 	}
@@ -143,18 +151,17 @@ func (h hunt) look(ctx context.Context, o options, dir string) caught {
 	for run := 1; run <= runs && ctx.Err() == nil; run++ {
 		one := h.options(o, dir, run)
 		res, err := one.run(ctx)
-		if res != nil && len(res.Anomalies) > 0 {
-			c.run, c.seed, c.took, c.what = run, one.Seed, time.Since(start), res.Anomalies[0].Text
-			for _, a := range res.Anomalies {
-				if !slices.Contains(c.by, a.Workload) {
-					c.by = append(c.by, a.Workload)
-				}
-			}
-			return c
-		}
 		if err != nil {
 			c.what = err.Error()
 		}
+		if res == nil || len(res.Anomalies) == 0 {
+			continue
+		}
+		if found := h.sign.among(res.Anomalies); len(found) > 0 {
+			c.run, c.seed, c.what = run, one.Seed, found[0].String()
+			break
+		}
+		c.what = "only anomalies of other kinds, such as " + res.Anomalies[0].String()
 	}
 	c.took = time.Since(start)
 	return c
@@ -167,20 +174,18 @@ func (h hunt) options(o options, dir string, run int) *options {
 	one.Nodes, one.HSM, one.Disk, one.Network, one.Clients = o.Nodes, o.HSM, o.Disk, o.Network, 4
 	one.Seed = max(o.Seed, 1) + int64(run) - 1
 	one.Duration, one.Rounds, one.floor = h.length, h.rounds, 1
-	one.Faults, one.Workloads, one.Bugs, one.BugNodes = h.faults, h.workloads, h.bug, h.nodes
-	if h.rounds == 0 && h.length == 0 {
-		one.Duration = 25 * time.Second
-	}
-	if h.workloads == "" {
-		one.Workloads = "none"
-	}
-	if h.scenarios != "" {
-		one.Scenarios = h.scenarios
+	one.Faults, one.Workloads, one.Scenarios = cmp.Or(h.faults, "none"), cmp.Or(h.workloads, "none"), cmp.Or(h.scenarios, one.Scenarios)
+	one.Bugs, one.BugNodes, one.Liar, one.sign = h.bug, h.nodes, h.liar, h.sign
+	switch {
+	case h.rounds > 0 || h.length > 0:
+	case h.sign.late: // such a run cannot end early, so the first is short
+		one.Duration = time.Duration(run) * 10 * time.Second
+	default:
+		one.Duration = 30 * time.Second
 	}
 	if h.regions > 0 {
-		one.Regions = h.regions
+		one.Regions, one.Nodes = h.regions, 1
 	}
-	one.Liar, one.recovery = h.liar, h.recovery
 	if h.snapshot > 0 {
 		one.Snapshot = h.snapshot
 	}
@@ -191,12 +196,10 @@ func (h hunt) options(o options, dir string, run int) *options {
 // row returns the fault's line in the table.
 func (c caught) row() string {
 	name := strings.TrimPrefix(c.hunt.bug, "planted/")
+	run := fmt.Sprintf("%d (seed %d)", c.run, c.seed)
 	if c.run == 0 {
-		return fmt.Sprintf("| `%s` | **nobody** | %d runs | %v | %s |", name, c.hunt.bound(), c.took.Round(time.Second), c.what)
+		run = fmt.Sprintf("**none** of %d", c.hunt.bound())
 	}
 	what := strings.Join(strings.Fields(strings.ReplaceAll(c.what, "|", "/")), " ")
-	if len(what) > 160 {
-		what = what[:160] + "…"
-	}
-	return fmt.Sprintf("| `%s` | %s | %d (seed %d) | %v | %s |", name, strings.Join(c.by, ", "), c.run, c.seed, c.took.Round(time.Second), what)
+	return fmt.Sprintf("| `%s` | %s | %v | %.400s |", name, run, c.took.Round(time.Second), what)
 }

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -105,7 +104,16 @@ func (r *running) all(ctx context.Context) error {
 	if err := r.setUp(ctx); err != nil {
 		return err
 	}
-	runErr := r.traffic(ctx)
+	watched, stop := r.watch(ctx)
+	runErr := r.traffic(watched)
+	if found := stop(); len(found) > 0 {
+		r.result.count(r.ops.Ops())
+		r.result.Anomalies = append(r.result.Anomalies, found...)
+		return errAnomalies
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	return errors.Join(r.judge(ctx, runErr), runErr)
 }
 
@@ -281,20 +289,20 @@ func (r *running) traffic(ctx context.Context) error {
 	}
 	sleep(ctx, calm)
 	r.result.Faulted[0] = r.clock.Now()
-	limit, cancel := context.WithTimeout(ctx, r.o.Duration-2*calm)
 	r.slow = max(slowness(), 1)
-	runner := nemesis.Runner{Lab: r.lab, Now: r.clock.Now, Log: r.log.printf, Recovery: times(cmp.Or(r.o.recovery, recovery), r.slow), BeforeLoss: r.loses, Skewed: r.skew.set, Ahead: r.skew.ahead, Note: r.note}
-	r.result.Events, err = runner.Run(limit, steps)
+	runner := nemesis.Runner{Lab: r.lab, Now: r.clock.Now, Log: r.log.printf, Recovery: times(recovery, r.slow), BeforeLoss: r.loses, Skewed: r.skew.set, Ahead: r.skew.ahead, Note: r.note}
+	r.result.Events, err = runner.Run(ctx, r.o.Duration-2*calm, steps)
 	for _, ev := range r.result.Events {
 		if ev.Broken != "" {
 			r.result.Anomalies = append(r.result.Anomalies, check.Anomaly{Workload: "nemesis", Text: ev.Broken})
 		}
 	}
-	if len(steps) == 0 {
-		<-limit.Done()
-	}
-	cancel()
 	r.result.Faulted[1] = r.clock.Now()
+	if r.o.sign != nil { // no planted fault shows by how the regions converge
+		stop()
+		clients.Wait()
+		return err
+	}
 	sleep(ctx, calm)
 	return errors.Join(err, r.lastPartition(ctx, func() { stop(); clients.Wait() }))
 }
@@ -346,15 +354,20 @@ func (r *running) judge(ctx context.Context, failed error) error {
 	}
 	if failed == nil {
 		r.target.Regions = r.regions()
-		r.settle(ctx)
+		if r.o.sign == nil {
+			r.settle(ctx)
+		}
 		for _, w := range r.work {
+			if len(r.o.sign.among(r.result.Anomalies)) > 0 {
+				break
+			}
 			// Checks call the cluster too, and their calls are part of the history that later checks judge.
 			found := w.Check(ctx, r.target, r.ops.Ops())
 			r.log.printf("workload %s: %d anomalies", w.Name(), len(found))
 			r.result.Anomalies = append(r.result.Anomalies, found...)
 		}
 		r.result.Converged = r.target.Converged
-	} else {
+	} else if !slices.ContainsFunc(r.result.Events, func(e nemesis.Event) bool { return slices.Contains(e.Step.Faults, "disk-reverted") }) {
 		r.result.Anomalies = append(r.result.Anomalies, r.forgetful()...)
 	}
 	r.result.Anomalies = append(r.result.Anomalies, r.readLogs()...)
@@ -407,9 +420,6 @@ func (r *running) readLogs() (found []check.Anomaly) {
 // forgetful finds the nodes that have lost entries which they had acknowledged, although no fault
 // touched their disks. Such nodes do not vote, so the region may stop before a client sees the loss.
 func (r *running) forgetful() (found []check.Anomaly) {
-	if slices.ContainsFunc(r.result.Events, func(e nemesis.Event) bool { return slices.Contains(e.Step.Faults, "disk-reverted") }) {
-		return nil
-	}
 	for _, n := range r.lab.Nodes() {
 		if line := n.Logged(0, "the data directory is older than what this node has acknowledged"); line != "" && !n.LostDisk && !n.Replaced {
 			found = append(found, check.Anomaly{Workload: "logs", Text: n.Name + " wrote: " + line})

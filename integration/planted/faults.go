@@ -22,6 +22,7 @@ const (
 	ImmortalAccessKey = "planted/immortal-access-key" // an access key that was used once stays good on this node
 	AliasTaken        = "planted/alias-taken"         // an alias name can be taken twice
 	FirstMaterial     = "planted/first-material"      // encryption uses the first material for ever
+	DisabledKeyring   = "planted/disabled-keyring"    // a keyring releases its secrets although it is disabled
 	LocalClock        = "planted/local-clock"         // region time is the node's own clock
 	DropAudit         = "planted/drop-audit"          // one change in eight leaves no audit record
 	TwoPrimaries      = "planted/two-primaries"       // a region goes on as primary after it gave the primary away
@@ -58,6 +59,6 @@ func Hunted() []string {
 		VerifyLeader, LocalReads, JoinRunningRound, CountNonvoters, AckUnknown, UnknownIsRefusal, AckBeforeSync, SkipReadSet,
 		ForgetRetryIDs, IgnoreRetryIDs, SnapshotDropsRow, MissDisable, MissRevoke, ApplyDiffers, StaleAlias, StalePolicy,
 		StaleKeyState, ImmortalAccessKey, AliasTaken, FirstMaterial, LocalClock, DropAudit, TwoPrimaries, EarlyMaterial,
-		KeepRemoved, OlderIdentities, EarlyAnswer, ImmortalSession, IgnoreLevels, BelieveAnybody, UninvitedReplicas,
+		KeepRemoved, OlderIdentities, EarlyAnswer, ImmortalSession, IgnoreLevels, BelieveAnybody, UninvitedReplicas, DisabledKeyring,
 	}
 }

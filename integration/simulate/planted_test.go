@@ -16,7 +16,7 @@ func TestPlanted(t *testing.T) {
 	for _, bug := range []string{
 		planted.AckUnknown, planted.MissDisable, planted.MissRevoke, planted.StaleAlias, planted.StalePolicy, planted.ImmortalAccessKey,
 		planted.StaleKeyState, planted.UnknownIsRefusal, planted.LocalReads, planted.SnapshotDropsRow, planted.ImmortalSession,
-		planted.TwoPrimaries, planted.EarlyMaterial, planted.SkipReadSet, planted.IgnoreRetryIDs, planted.LocalClock,
+		planted.TwoPrimaries, planted.EarlyMaterial, planted.SkipReadSet, planted.IgnoreRetryIDs, planted.LocalClock, planted.DisabledKeyring,
 	} {
 		t.Run(strings.TrimPrefix(bug, "planted/"), func(t *testing.T) {
 			for seed := range uint64(20) {

@@ -347,8 +347,8 @@ func (f *finding) parted(ops []history.Op, home string) {
 		switch {
 		case op.In["home"] != "" && op.Outcome == history.OK && op.Return < until:
 			f.add([]history.Op{*op}, "acknowledged by a region that is cut from the home: %s", describe(op))
-		case op.In["home"] != "" && op.Error == "ServiceUnavailable" && !strings.Contains(op.In["said"], home):
-			f.add([]history.Op{*op}, "refused by a region that is cut from the home, without naming it (%q): %s", op.In["said"], describe(op))
+		case op.In["home"] != "" && op.Error == "ServiceUnavailable" && !strings.Contains(op.Message, home):
+			f.add([]history.Op{*op}, "refused by a region that is cut from the home, without naming it: %s", describe(op))
 		case op.Kind == "Encrypt" && op.In["issuer"] == "" && op.Return != math.MaxInt64:
 			asked[op.Region] = true
 			if op.Outcome == history.OK || op.Outcome == history.Refused {

@@ -101,7 +101,7 @@ func TestIdentities(t *testing.T) {
 			35-36 PutUserPolicy ann in:home=h in:value=v2 -> ok @f`, "cut from the home"},
 		{"without the home's name", made + `
 			30-50 RegionsParted - -> ok
-			35-? PutUserPolicy ann in:home=h in:value=v2 in:said=try_again -> ServiceUnavailable @f`, "without naming it"},
+			35-? PutUserPolicy ann in:home=h in:value=v2 -> ServiceUnavailable @f`, "without naming it"},
 		{"nobody served while cut off", made + `
 			30-50 RegionsParted - -> ok
 			35-36 Encrypt ann in:accessKeyId=A in:value=v1 -> failed @f`, "authenticated nobody"},

@@ -195,5 +195,8 @@ func describe(op *history.Op) string {
 	default:
 		fmt.Fprintf(&b, " -> %s", op.Error)
 	}
+	if op.Message != "" {
+		fmt.Fprintf(&b, " %q", op.Message)
+	}
 	return b.String()
 }

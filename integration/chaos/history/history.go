@@ -24,7 +24,8 @@ type Op struct {
 	Key      string            `json:"key"`  // the partition the checkers use: a key id, an alias name …
 	In       map[string]string `json:"in,omitempty"`
 	Out      map[string]string `json:"out,omitempty"`
-	Error    string            `json:"error,omitempty"` // the AWS error code, or the transport's error
+	Error    string            `json:"error,omitempty"`   // the AWS error code, or the transport's error
+	Message  string            `json:"message,omitempty"` // the text of the service's error
 	Outcome  Outcome           `json:"outcome"`
 	Call     int64             `json:"call"`
 	Return   int64             `json:"return"`

@@ -48,17 +48,25 @@ type Runner struct {
 	Ahead func(region string, off time.Duration)
 }
 
-// Run carries out the steps until the context ends. It returns what happened; the error says that the cluster did not recover.
-func (r *Runner) Run(ctx context.Context, steps []Step) ([]Event, error) {
+// Run carries out the steps for a time. It returns what happened; the error says that the cluster
+// did not recover. If the context ends, Run ends the faults but does not wait for the cluster.
+func (r *Runner) Run(ctx context.Context, length time.Duration, steps []Step) ([]Event, error) {
+	limit, cancel := context.WithTimeout(ctx, length)
+	defer cancel()
+	if len(steps) == 0 {
+		<-limit.Done()
+	}
 	var events []Event
 	for _, s := range steps {
-		pause(ctx, s.Pause)
-		if ctx.Err() != nil {
+		pause(limit, s.Pause)
+		if limit.Err() != nil {
 			return events, nil
 		}
-		ev := r.step(ctx, s)
+		ev := r.step(ctx, limit, s)
 		events = append(events, ev)
 		switch {
+		case ctx.Err() != nil:
+			return events, nil
 		case ev.Failure != "":
 			r.Log("step %d: %v: %s: %s", s.Number, s, strings.Join(ev.Nodes, ", "), ev.Failure)
 			return events, errors.New(ev.Failure)
@@ -72,8 +80,8 @@ func (r *Runner) Run(ctx context.Context, steps []Step) ([]Event, error) {
 	return events, nil
 }
 
-// step carries out one step and waits until the cluster is healthy again. A step that has begun is completed even if the run ends.
-func (r *Runner) step(run context.Context, s Step) (ev Event) {
+// step carries out one step and waits until the cluster is healthy again. A step that has begun is completed even after the limit.
+func (r *Runner) step(run, limit context.Context, s Step) (ev Event) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(run), 5*time.Minute)
 	defer cancel()
 	ev = Event{Step: s, Start: r.Now()}
@@ -122,7 +130,7 @@ func (r *Runner) step(run context.Context, s Step) (ev Event) {
 		inForce = append(inForce, a)
 	}
 	if ev.Skipped == "" {
-		pause(run, s.Length)
+		pause(limit, s.Length)
 	}
 	var errs []error
 	end := func(stops bool) {
@@ -142,8 +150,10 @@ func (r *Runner) step(run context.Context, s Step) (ev Event) {
 	if err := errors.Join(errs...); err != nil {
 		r.Log("healing after step %d: %v", s.Number, err)
 	}
-	if err := r.recover(ctx); err != nil {
-		ev.Failure = fmt.Sprintf("the cluster did not recover from step %d (%v): %v", s.Number, s, err)
+	if !earlyUse(region) { // after which the older nodes never recover
+		if err := r.recover(run); err != nil {
+			ev.Failure = fmt.Sprintf("the cluster did not recover from step %d (%v): %v", s.Number, s, err)
+		}
 	}
 	ev.Healed = r.Now()
 	if earlyUse(region) {
@@ -151,7 +161,7 @@ func (r *Runner) step(run context.Context, s Step) (ev Event) {
 		ev.Failure = ev.Broken
 	}
 	if ev.Failure == "" && slices.Contains(ev.Step.Faults, upgradeName) {
-		if err := settleUpgrade(ctx, region); err != nil {
+		if err := settleUpgrade(run, region); err != nil {
 			ev.Failure = fmt.Sprintf("the upgrade in step %d (%v): %v", s.Number, s, err)
 		}
 	}

@@ -146,22 +146,12 @@ func (w *identities) decide(s *session, d door, p *citizen, kind string, in map[
 	in["home"] = s.t.Home
 	c := s.iam(d)
 	op := s.write(d, kind, p.name, in, func(ctx context.Context, out map[string]string) error {
-		err := f(ctx, c, out)
-		if err != nil {
-			in["said"] = said(err)
-		}
-		return err
+		return f(ctx, c, out)
 	})
 	if op.Outcome == history.Unknown {
 		p.closed = true
 	}
 	return op
-}
-
-// said returns the message of an error, cut to a useful length.
-func said(err error) string {
-	text := err.Error()
-	return text[:min(len(text), 400)]
 }
 
 func (w *identities) newCitizen(s *session) (*citizen, bool) {
@@ -446,9 +436,6 @@ func (w *identities) tag(s *session, d door, p *citizen) history.Op {
 	in := map[string]string{"home": s.t.Home, "accessKeyId": k.AccessKeyID}
 	return s.write(d, "TagUser", p.name, in, func(ctx context.Context, _ map[string]string) error {
 		_, err := s.t.IAM(d.region, d.URL, k.Credentials).TagUser(ctx, &iam.TagUserInput{UserName: &p.name, Tags: []iamtypes.Tag{{Key: aws.String("chaos"), Value: aws.String("1")}}})
-		if err != nil {
-			in["said"] = said(err)
-		}
 		return err
 	})
 }
@@ -460,9 +447,6 @@ func (w *identities) contest(s *session, name string) {
 		in := map[string]string{"home": s.t.Home, "contest": name}
 		s.write(d, "CreateUser", name, in, func(ctx context.Context, _ map[string]string) error {
 			_, err := s.iam(d).CreateUser(ctx, &iam.CreateUserInput{UserName: &name})
-			if err != nil {
-				in["said"] = said(err)
-			}
 			return err
 		})
 	})

@@ -280,7 +280,7 @@ func (w *lifecycle) Check(_ context.Context, t *Target, ops []history.Op) []chec
 func unserved(workload string, silent *sync.Map) (all []check.Anomaly) {
 	for node, op := range silent.Range {
 		o := op.(history.Op)
-		all = append(all, check.Anomaly{Workload: workload, Text: fmt.Sprintf("%v does not serve %s after the end: %s", node, o.Kind, o.Error), Ops: []history.Op{o}})
+		all = append(all, check.Anomaly{Workload: workload, Text: fmt.Sprintf("%v does not serve %s after the end: %s %q", node, o.Kind, o.Error, o.Message), Ops: []history.Op{o}})
 	}
 	return all
 }

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
+	"github.com/aws/smithy-go"
 
 	"github.com/trentkms/trent/integration/chaos/history"
 )
@@ -82,6 +84,8 @@ func (s *session) turn(d door) []Node {
 // f fills op.Out on success, and op.Key comes from Out key if the service chose the key. The end of the run does not interrupt the call, so
 // that the history has few unknown outcomes.
 func (s *session) do(d door, op history.Op, write bool, f func(ctx context.Context, out map[string]string) error) history.Op {
+	s.t.calling.RLock()
+	defer s.t.calling.RUnlock()
 	tr := &trace{id: fmt.Sprintf("%s-%d", s.workload, s.t.calls.Add(1)), doors: s.turn(d)}
 	tr.lose = write && op.Kind != "CreateAccessKey" && s.client < finalClient && s.rng.Intn(20) == 0
 	ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), traceKey{}, tr), time.Duration(s.t.attempts())*s.t.timeout()+time.Second)
@@ -102,6 +106,9 @@ func (s *session) do(d door, op history.Op, write bool, f func(ctx context.Conte
 	sent, ambiguous, request := tr.seen()
 	op.In["attempts"] = strconv.Itoa(sent)
 	op.Outcome, op.Error = outcome(err, ambiguous, write)
+	if answer, ok := errors.AsType[smithy.APIError](err); ok {
+		op.Message = answer.ErrorMessage()
+	}
 	switch op.Outcome {
 	case history.Unknown:
 		op.Return = math.MaxInt64
@@ -114,6 +121,13 @@ func (s *session) do(d door, op history.Op, write bool, f func(ctx context.Conte
 	}
 	s.rec(op)
 	return op
+}
+
+// Between runs f while no client is in a call, so that the history lacks nothing that has happened.
+func (t *Target) Between(f func()) {
+	t.calling.Lock()
+	defer t.calling.Unlock()
+	f()
 }
 
 func (s *session) write(d door, kind, key string, in map[string]string, f func(ctx context.Context, out map[string]string) error) history.Op {

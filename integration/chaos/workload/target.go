@@ -93,6 +93,7 @@ type Target struct {
 	keyStore   *string  // the store in Cluster, made by the workloads' Setup
 	lately     sync.Map // regions that were restored from an older state, by name
 	calls      atomic.Int64
+	calling    sync.RWMutex // shared by the calls under way
 	mu         sync.Mutex
 	transports map[string]*http.Client
 	kmsClients map[clientKey]*kms.Client

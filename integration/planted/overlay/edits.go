@@ -30,6 +30,9 @@ var edits = []edit{
 	{bug: planted.StalePolicy, pkg: "internal/pipeline",
 		find: `keyPolicy(budget *work.Budget, key *fsm.Key) (*policy.Policy, error) {`,
 		with: `$0 if planted.Bug(planted.StalePolicy) { key = planted.First(a, key.ID, key) };`},
+	{bug: planted.DisabledKeyring, pkg: "internal/secrets",
+		find: `func (k *Keyring) usable() error {`,
+		with: `$0 if planted.Bug(planted.DisabledKeyring) && k.call.Operation == "GetSecretValue" { return nil };`},
 
 	{bug: planted.EarlyAnswer, pkg: "region",
 		find: `if err := s.awaitHome(ctx, home, incarnation, position); err != nil { clear(reply)`,
