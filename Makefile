@@ -39,12 +39,11 @@ quick: ## test the changed packages without processes, real clocks and the race 
 # Tests on a real clock leave the processors idle much of the time, but fail beside too much other
 # work. So their phases run one after the other, and tests that only compute take what they leave.
 test: tools build ## run all tests
-	@$(MAKE) --no-print-directory -j 2 timed computing
+	@$(MAKE) --no-print-directory -k -j 2 timed computing
 
 timed:
-	@$(MAKE) --no-print-directory unit
-	@$(MAKE) --no-print-directory race
-	@$(MAKE) --no-print-directory integration
+	@failed=; for stage in unit race integration; do $(MAKE) --no-print-directory $$stage || failed="$$failed $$stage"; done; \
+		test -z "$$failed" || { echo "FAILED stages:$$failed"; exit 1; }
 
 # Packages whose tests pass however little of a processor they get: they have no clock, or a virtual one.
 COMPUTING = internal/inventory api/acts api/awsjson api/cloudtrail api/console api/facts api/iam api/query api/sts api/xksproxy \
@@ -69,23 +68,27 @@ except = $$($(GO) list $(1) | grep -v $(2:%=-e '^$(ROOT)/%$$'))
 
 computing: TEST := GOGC=400 nice -n 10 $(TEST)
 computing:
-	$(TEST) $(COMPUTING:%=./%)
-	$(TEST) $(RACE) -run $(SIMULATIONS) ./cluster
-	$(TEST) $(RACE) -short -run '^(TestReadersBesideApply|TestWait|TestRestoreWakesWaiters|TestRestoreIsAllOrNothing)$$' ./fsm
-	$(TEST) $(RACE) -short -run '^TestConformance$$/^(Concurrency|Close|Context|Destroy)$$' ./hsm/soft
-	$(TEST) $(RACE) -run '^TestConcurrentUse$$' ./region/policy
-	cd deploy/package && $(TEST) .
+	failed=; \
+	$(TEST) $(COMPUTING:%=./%) || failed=1; \
+	$(TEST) $(RACE) -run $(SIMULATIONS) ./cluster || failed=1; \
+	$(TEST) $(RACE) -short -run '^(TestReadersBesideApply|TestWait|TestRestoreWakesWaiters|TestRestoreIsAllOrNothing)$$' ./fsm || failed=1; \
+	$(TEST) $(RACE) -short -run '^TestConformance$$/^(Concurrency|Close|Context|Destroy)$$' ./hsm/soft || failed=1; \
+	$(TEST) $(RACE) -run '^TestConcurrentUse$$' ./region/policy || failed=1; \
+	(cd deploy/package && $(TEST) .) || failed=1; \
+	test -z "$$failed"
 
 # More packages at a time than there are processors: many wait for elections and timeouts rather than compute.
 unit:
-	$(TEST) -p 4 -skip $(SIMULATIONS) $(call except,$(PACKAGES),integration.* $(COMPUTING) $(RACE_ONLY))
+	$(TEST) -p 4 -tags trent_published_rsa -skip $(SIMULATIONS) $(call except,$(PACKAGES),integration.* $(COMPUTING) $(RACE_ONLY))
 
 # The packages with concurrency, under the race detector.
 race:
-	$(TEST) -p 4 $(RACE) $(RACE_ONLY:%=./%)
-	$(TEST) -p 4 $(RACE) -short $(RACE_PART:%=./%)
-	$(TEST) -p 4 $(RACE) -short -skip $(SIMULATIONS) $(RACE_TOO:%=./%)
-	$(TEST) $(RACE) -short -run '^(TestParallel|TestCreateDomainRace|TestDeadline|TestHangingCalls|TestBusyPool|TestDestroyWaits|TestAbandonedLoad|TestTokenComesBack|TestIdleSessionsClosed)$$' ./hsm/pkcs11
+	failed=; \
+	$(TEST) -p 4 $(RACE) $(RACE_ONLY:%=./%) || failed=1; \
+	$(TEST) -p 4 $(RACE) -short $(RACE_PART:%=./%) || failed=1; \
+	$(TEST) -p 4 $(RACE) -short -skip $(SIMULATIONS) $(RACE_TOO:%=./%) || failed=1; \
+	$(TEST) $(RACE) -short -run '^(TestParallel|TestCreateDomainRace|TestDeadline|TestHangingCalls|TestBusyPool|TestDestroyWaits|TestAbandonedLoad|TestTokenComesBack|TestIdleSessionsClosed)$$' ./hsm/pkcs11 || failed=1; \
+	test -z "$$failed"
 
 # Two packages at a time, the longest first, and four tests of each: their nodes wait for each other
 # more than they compute. All use one program, except the chaos harness.

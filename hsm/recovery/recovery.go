@@ -34,7 +34,7 @@ type Key struct{ pair *rsa.PrivateKey }
 
 // Generate makes a recovery key.
 func Generate() (*Key, error) {
-	pair, err := rsa.GenerateKey(rand.Reader, Bits)
+	pair, err := generateRSA(Bits)
 	if err != nil {
 		return nil, fmt.Errorf("recovery: %w", err)
 	}

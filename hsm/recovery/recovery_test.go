@@ -69,10 +69,7 @@ func TestCeremony(t *testing.T) {
 	if _, err := key.Open("another", export); !errors.Is(err, hsm.ErrIntegrity) {
 		t.Errorf("under another name: %v", err)
 	}
-	other, err := Generate()
-	if err != nil {
-		t.Fatal(err)
-	}
+	other := &Key{testutil.Must(publishedrsa.Generate(Bits))(t)}
 	if _, err := other.Open(id, export); !errors.Is(err, ErrForeign) {
 		t.Errorf("another key: %v", err)
 	}
@@ -127,10 +124,7 @@ func opensslReads(t *testing.T, file, passphrase []byte) {
 
 func FuzzParse(f *testing.F) {
 	f.Add([]byte("-----BEGIN ENCRYPTED PRIVATE KEY-----\nMAA=\n-----END ENCRYPTED PRIVATE KEY-----\n"))
-	key, err := Generate()
-	if err != nil {
-		f.Fatal(err)
-	}
+	key := &Key{testutil.Must(publishedrsa.Generate(Bits))(f)}
 	file, err := key.Seal([]byte("correct horse battery"))
 	if err != nil {
 		f.Fatal(err)
