@@ -190,11 +190,11 @@ package: ## build the files of a release in dist/; KEY names the OpenPGP key tha
 	@.ci/tools package
 	cd deploy/package && $(GO) run . -source ../.. -out ../../dist -key '$(KEY)' -only '$(ONLY)'
 
-# TRENT_DEBIAN names a directory that debootstrap has filled. The tests then use copies of it.
 guides: ## follow the install guides to three nodes and a second region, with real processes
 	@.ci/tools
 	TRENT_GUIDES=1 $(GO) test -count=1 -v -run '^TestGuide' ./integration/deploy
 
+# TRENT_DEBIAN names a directory that debootstrap has filled. The tests then use copies of it.
 debian: ## install, upgrade and remove the package in a separate Debian system (needs root)
 	@.ci/tools debian
 	$(MAKE) package ONLY=linux/amd64/cgo

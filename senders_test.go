@@ -19,14 +19,14 @@ var senders = map[[2]string]cells{
 		{"region/mrk_liar_test.go TestLiarAmongRegions", "region/mrk_consents_test.go uninvited", "region/mrk_replicas_test.go life"},
 		{"region/mrk_replicas_test.go life"},
 	},
-	{"pull, compare, tell", "another region of the key's set"}: {
+	{"pull, compare, tell", "another of the key's regions"}: {
 		{"region/mrk_liar_test.go TestLiarAmongRegions", "fsm/mrk_sets_liar_test.go TestModelWithLiar"}, {"region/mrk_replicas_test.go life"},
 	},
 	{"pull, compare, tell", "any other federated region"}: {
 		{"region/mrk_liar_test.go TestLiarAmongRegions", "region/mrk_liar_test.go claimedMembership", "fsm/mrk_consents_test.go TestEndsAreBounded"},
 		{"region/multiregion/senders_test.go TestWhoHasNoReplica", "region/mrk_faults_test.go returned", "region/mrk_faults_test.go TestDroppedRegionTakesNothingOver"},
 	},
-	{"materials", "a region of the key's set"}: {
+	{"materials", "one of the key's regions"}: {
 		{"region/mrk_consents_test.go handOuts"}, {"region/mrk_bundles_test.go bundles", "region/mrk_bundles_test.go transferIsBound"},
 	},
 	{"materials", "any other federated region"}: {
