@@ -6,7 +6,10 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
+	"math/rand/v2"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -19,36 +22,32 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/sigv4"
+	"github.com/trentkms/trent/internal/iamclient"
 	"github.com/trentkms/trent/internal/testutil"
 )
 
 var (
 	noisyFor   = flag.Duration("noisy.duration", 0, "how long TestNoisyNeighbour floods, at full size; 0 for the short form")
+	noisyOnly  = flag.String("noisy.only", "", "a regular expression for the kinds of flood that TestNoisyNeighbour uses")
 	noisyNodes = flag.Int("noisy.nodes", 1, "the nodes of TestNoisyNeighbour")
 )
 
-// protocols are the ways into the nodes. Each adds its listener and its clients.
-var protocols = []func(*neighbours) protocol{awsProtocol}
+// protocols are the ways into the nodes.
+var protocols = []protocol{awsProtocol, vaultProtocol, kmipProtocol}
 
 type protocol struct {
-	// listener returns blocks for a node's configuration; it may be nil.
-	listener func(*process) string
-	// prepare is called once the region and its accounts exist.
-	prepare func() ([]call, []noise)
+	// serves names a listener of its own, and settings are those beside the address; "" for none.
+	serves, settings string
+	// calls prepares the quiet account. noises prepares the flood, in the process of the flood.
+	calls  func(*neighbours) []call
+	noises func(*neighbours) []noise
 }
 
-// call is something that the quiet account does. It returns the requestID of its audit record.
+// call is something that the quiet account does. It returns the requestID of its audit record, or the
+// eventSource if the protocol does not tell that.
 type call struct {
 	name string
-	do   func(context.Context, *process) (requestID string, err error)
-}
-
-// noise is something that clients of the loud account, or without one, do again and again. It
-// returns the outcome in a word. No two rounds have the same number.
-type noise struct {
-	name    string
-	clients int // at full size, over all nodes
-	do      func(ctx context.Context, p *process, round int) string
+	do   func(context.Context, *process) (record string, err error)
 }
 
 // The nodes tell clients apart by their addresses until they know the caller.
@@ -57,72 +56,86 @@ const quietAddress, loudAddress, anonymousAddress = "127.0.0.1", "127.0.0.2", "1
 const (
 	quietAccount, loudAccount = account, "444455556666"
 	nodeMemory                = 1 << 30
-	// roundsPerSecond bounds the rounds of one client, whatever the clock does.
-	roundsPerSecond = 1000
+	// regionMiB is what the manual's sizing rule allows to store. The loud account may take most of it.
+	regionMiB, accountMiB = (nodeMemory>>20 - 512) / 3, 150
 )
+
+// scene is what the process of the flood knows of the region.
+type scene struct {
+	Region, Dir string
+	Nodes       []map[string]string // addresses, by what they serve
+	Quiet, Loud sigv4.Credentials   // of the root users
+	Lasts       time.Duration
+	Only        string // selects noises
+	Shrink      int    // divides the clients and the state
+}
 
 // neighbours is a region with two accounts.
 type neighbours struct {
 	*regionOf
-	quiet, loud sigv4.Credentials // of the root users
-	lasts       time.Duration
-	shrink      int // divides the clients
+	scene
+	// fill adds to the loud account's state.
+	fill func(ctx context.Context, p *process, round int) string
 
 	mu       sync.Mutex
 	failed   []string
-	answered map[*process][]string // the quiet account's request ids
-	outcomes map[string]map[string]int
+	answered map[*process]map[string]int // the records that the quiet account expects
+}
+
+func (n *neighbours) address(p *process, serves string) string {
+	return n.Nodes[slices.Index(n.nodes, p)][serves]
+}
+
+// admin is a client of an account's root user.
+func (n *neighbours) admin(root sigv4.Credentials) *iamclient.Client {
+	return testutil.Must(iamclient.At("http://"+n.nodes[0].api, n.name, root, ""))(n.t)
 }
 
 // TestNoisyNeighbour has one account and a client without credentials take all they can from nodes
 // with 1 GiB. No node may end, and a second account may neither see a call fail nor lose a record.
 // Times and memory are printed, not judged. It is not parallel, since it leaves no processor idle.
 func TestNoisyNeighbour(t *testing.T) {
+	if os.Getenv(floodVariable) != "" {
+		beFlood(t)
+		return
+	}
 	testutil.NotQuick(t)
-	if _, err := exec.LookPath("prlimit"); err != nil {
-		t.Skip("prlimit of util-linux is not installed")
-	}
-	n := &neighbours{
-		regionOf: emptyRegion(t), lasts: *noisyFor, shrink: 1,
-		answered: map[*process][]string{}, outcomes: map[string]map[string]int{},
-	}
-	log := "keep_size = 2147483648\ncompress = \"zstd\""
-	if n.lasts == 0 {
-		n.lasts, n.shrink, log = 10*time.Second, 8, "keep_size = 67108864\nsegment_size = 1048576"
-	}
-	calls, noises := n.open(log)
-	without := n.work(calls, min(n.lasts/5, time.Minute))
-
-	flood, stop := context.WithTimeout(t.Context(), n.lasts)
-	defer stop()
-	var all sync.WaitGroup
-	for _, x := range noises {
-		n.outcomes[x.name] = map[string]int{}
-	}
-	for _, x := range noises {
-		for i := range (x.clients + n.shrink - 1) / n.shrink {
-			all.Go(func() { n.repeat(flood, x, i) })
+	for _, program := range []string{"prlimit", "chrt"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip(program, "of util-linux is not installed")
 		}
 	}
-	all.Go(func() { n.watchMemory(flood, stop) })
-	with := n.work(calls, n.lasts)
-	all.Wait()
-
-	for _, x := range noises {
-		t.Logf("%-32s %v", x.name, n.outcomes[x.name])
+	n := &neighbours{regionOf: emptyRegion(t), scene: scene{Lasts: *noisyFor, Only: *noisyOnly, Shrink: 1}, answered: map[*process]map[string]int{}}
+	log := "keep_size = 2147483648\ncompress = \"zstd\""
+	if n.Lasts == 0 {
+		n.Lasts, n.Shrink, log = 5*time.Second, 16, "keep_size = 268435456\nsegment_size = 1048576"
 	}
+	calls := n.open(log)
+	without := n.work(calls, min(n.Lasts/4, 2*time.Minute))
+
+	flood := n.startFlood()
+	watching, stop := context.WithCancel(t.Context())
+	var watch sync.WaitGroup
+	watch.Go(func() { n.watchMemory(watching) })
+	with := n.work(calls, n.Lasts)
+	stop()
+	watch.Wait()
+	flood.stop()
+
 	for _, c := range calls {
 		a, b := without[c.name], with[c.name]
-		t.Logf("%-20s without the neighbour p50 %v, p99 %v (%d calls); with it p50 %v, p99 %v (%d calls)",
-			c.name, percentile(a, 50), percentile(a, 99), len(a), percentile(b, 50), percentile(b, 99), len(b))
+		t.Logf("%-20s alone p50 %v, p99 %v (%d calls); beside the flood p50 %v, p99 %v (%.1f times), longest %v (%d calls)",
+			c.name, percentile(a, 50), percentile(a, 99), len(a), percentile(b, 50), percentile(b, 99),
+			float64(percentile(b, 99))/float64(percentile(a, 99)), percentile(b, 100), len(b))
 	}
 	lost, records := 0, 0
 	for _, p := range n.nodes {
 		if !p.running() {
 			t.Errorf("%s has ended: %s", p.name, regexp.MustCompile(`(?m)^(fatal error|runtime|panic).*`).FindString(p.log.String()))
 		}
-		t.Logf("%s: %s", p.name, strings.Join(regexp.MustCompile(`(?m)^trent_(limit_refused|delayed|stored_bytes|connections_displaced).*`).FindAllString(p.metrics(), -1), "\n"))
-		lost, records = lost+n.lostRecords(p), records+len(n.answered[p])
+		t.Logf("%s: %s", p.name, strings.Join(regexp.MustCompile(`(?m)^trent_(limit_refused|delayed|expensive_sec|connections_displaced).*`).FindAllString(p.metrics(), -1), "\n"))
+		records += total(n.answered[p])
+		lost += n.lostRecords(p)
 	}
 	t.Logf("the quiet account: %d failed calls, %d of %d audit records lost", len(n.failed), lost, records)
 	if len(n.failed) > 0 || lost > 0 || records == 0 {
@@ -130,21 +143,20 @@ func TestNoisyNeighbour(t *testing.T) {
 	}
 }
 
-// open starts the nodes, with log as their audit block, and prepares the protocols.
-func (n *neighbours) open(log string) (calls []call, noises []noise) {
-	var all []protocol
-	for _, join := range protocols {
-		all = append(all, join(n))
-	}
+// open starts the nodes, with log as their audit block, and prepares the quiet account.
+func (n *neighbours) open(log string) (calls []call) {
 	n.under = []string{"prlimit", fmt.Sprint("--data=", nodeMemory)}
 	n.shape = func(p *process) string {
-		p.ops = free(n.t)
+		p.ops, n.answered[p] = free(n.t), map[string]int{}
 		text := strings.Replace(plain(p), "segment_size = 1048576", log, 1) + fmt.Sprintf("listener \"ops\" {\n  address = %q\n}\n", p.ops)
-		for _, proto := range all {
-			if proto.listener != nil {
-				text += proto.listener(p)
+		addresses := map[string]string{"api": p.api}
+		for _, proto := range protocols {
+			if s := proto.serves; s != "" {
+				addresses[s] = free(n.t)
+				text += fmt.Sprintf("listener %q {\n  serves = %[1]q\n  address = %q\n  %s\n}\n", s, addresses[s], proto.settings)
 			}
 		}
+		n.Nodes = append(n.Nodes, addresses)
 		return text
 	}
 	first := n.configure()
@@ -155,39 +167,48 @@ func (n *neighbours) open(log string) (calls []call, noises []noise) {
 		n.join(first)
 	}
 	n.awaitVoters(*noisyNodes)
+	n.must("operator", "quotas", "set", "Stored MiB per account", fmt.Sprint(accountMiB/n.Shrink), "--config", first.config)
+	n.must("operator", "quotas", "set", "Stored MiB per Region", fmt.Sprint(regionMiB), "--config", first.config)
 	var made struct{ AccessKeyID, SecretAccessKey string }
 	if err := json.Unmarshal(n.must("operator", "account", "create", loudAccount, "--format", "json", "--config", first.config), &made); err != nil {
 		n.t.Fatal(err)
 	}
-	n.quiet = sigv4.Credentials{AccessKeyID: n.key, SecretAccessKey: []byte(n.secret)}
-	n.loud = sigv4.Credentials{AccessKeyID: made.AccessKeyID, SecretAccessKey: []byte(made.SecretAccessKey)}
-	for _, proto := range all {
-		c, x := proto.prepare()
-		calls, noises = append(calls, c...), append(noises, x...)
+	n.Region, n.Dir = n.name, n.dir
+	n.Quiet = sigv4.Credentials{AccessKeyID: n.key, SecretAccessKey: []byte(n.secret)}
+	n.Loud = sigv4.Credentials{AccessKeyID: made.AccessKeyID, SecretAccessKey: []byte(made.SecretAccessKey)}
+	for _, proto := range protocols {
+		calls = append(calls, proto.calls(n)...)
 	}
-	return calls, noises
+	return calls
 }
 
-// work makes each call of the quiet account on each node, up to 20 times a second and without retries.
+// work makes each call of the quiet account on each node, without retries. Calls begin at random times,
+// ten a second, whether or not the last one has ended: a stall counts for all calls that it meets.
 func (n *neighbours) work(calls []call, lasts time.Duration) map[string][]time.Duration {
-	const pause = 50 * time.Millisecond
-	times, end := map[string][]time.Duration{}, time.Now().Add(lasts)
+	const pause = 100 * time.Millisecond
+	times, begin := map[string][]time.Duration{}, time.Now()
+	once := func(c call, p *process) {
+		start := time.Now()
+		record, err := c.do(n.t.Context(), p)
+		took := time.Since(start)
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if times[c.name] = append(times[c.name], took); err != nil {
+			n.failed = append(n.failed, fmt.Sprintf("%s %s on %s after %v: %v", start.Format(time.TimeOnly), c.name, p.name, took, err))
+		} else {
+			n.answered[p][record]++
+		}
+	}
 	var all sync.WaitGroup
 	for _, p := range n.nodes {
 		for _, c := range calls {
 			all.Go(func() {
-				for left := lasts / pause; left > 0 && time.Now().Before(end) && p.running(); left-- {
-					start := time.Now()
-					id, err := c.do(n.t.Context(), p)
-					took := time.Since(start)
-					n.mu.Lock()
-					if times[c.name] = append(times[c.name], took); err != nil {
-						n.failed = append(n.failed, fmt.Sprintf("%s %s on %s after %v: %v", start.Format(time.TimeOnly), c.name, p.name, took, err))
-					} else {
-						n.answered[p] = append(n.answered[p], id)
+				for i := range lasts / pause {
+					time.Sleep(time.Until(begin.Add(i*pause + rand.N(pause)))) //nolint:gosec // no secret
+					if !p.running() {
+						return
 					}
-					n.mu.Unlock()
-					time.Sleep(pause)
+					all.Go(func() { once(c, p) })
 				}
 			})
 		}
@@ -196,35 +217,19 @@ func (n *neighbours) work(calls []call, lasts time.Duration) map[string][]time.D
 	return times
 }
 
-// repeat is one client of a noise.
-func (n *neighbours) repeat(ctx context.Context, x noise, client int) {
-	for i := range int(n.lasts.Seconds() * roundsPerSecond) {
-		outcome := x.do(ctx, n.nodes[client%len(n.nodes)], i*x.clients+client)
-		n.mu.Lock()
-		if ctx.Err() == nil || i == 0 {
-			n.outcomes[x.name][outcome]++
-		}
-		n.mu.Unlock()
-		if ctx.Err() != nil {
-			return
-		}
-	}
-}
-
-// watchMemory prints the nodes' memory until ctx ends. It stops the flood when a node has ended.
-func (n *neighbours) watchMemory(ctx context.Context, stop func()) {
-	tick, start := time.NewTicker(min(n.lasts/10, time.Minute)), time.Now()
+// watchMemory prints the nodes' memory until ctx ends.
+func (n *neighbours) watchMemory(ctx context.Context) {
+	tick, start := time.NewTicker(min(n.Lasts/10, time.Minute)), time.Now()
 	defer tick.Stop()
+	n.t.Log("each node: MiB resident, of heap, stored and on disk; whether memory is short; seconds of processor time")
 	for {
 		line := fmt.Sprintf("%5.0f s", time.Since(start).Seconds())
 		for _, p := range n.nodes {
-			if !p.running() {
-				stop()
-			}
 			text := p.metrics()
-			line += fmt.Sprintf(" | %s: %4.0f MiB resident, %4.0f mapped by Go, %3.0f stored, short %.0f, %.0f s of processor", p.name,
-				sum(text, "process_resident_memory_bytes")/(1<<20), sum(text, "go_memstats_sys_bytes")/(1<<20),
-				sum(text, "trent_stored_bytes")/(1<<20), sum(text, "trent_memory_short"), sum(text, "process_cpu_seconds_total"))
+			mib := func(name string) float64 { return sum(text, name) / (1 << 20) }
+			line += fmt.Sprintf(" | %4.0f %4.0f %3.0f %4d; %.0f; %4.0f", mib("process_resident_memory_bytes"),
+				mib("go_memstats_heap_alloc_bytes"), mib("trent_stored_bytes"), bytesBelow(p.dir)>>20,
+				sum(text, "trent_memory_short"), sum(text, "process_cpu_seconds_total"))
 		}
 		n.t.Log(line)
 		select {
@@ -235,12 +240,20 @@ func (n *neighbours) watchMemory(ctx context.Context, stop func()) {
 	}
 }
 
+// bytesBelow adds up the files of a directory that changes meanwhile.
+func bytesBelow(dir string) (size int64) {
+	_ = filepath.Walk(dir, func(_ string, info os.FileInfo, err error) error {
+		if err == nil {
+			size += info.Size()
+		}
+		return nil
+	})
+	return size
+}
+
 // lostRecords counts the calls that a node has answered to the quiet account, and that its log lacks.
 func (n *neighbours) lostRecords(p *process) int {
-	missing := map[string]bool{}
-	for _, id := range n.answered[p] {
-		missing[id] = true
-	}
+	missing := maps.Clone(n.answered[p])
 	for at, more := (audit.Position{}), true; more; {
 		var found []audit.Entry
 		var err error
@@ -249,13 +262,22 @@ func (n *neighbours) lostRecords(p *process) int {
 			n.t.Fatalf("reading the audit log of %s: %v", p.name, err)
 		}
 		for _, e := range found {
-			var record struct{ RequestID string }
+			var record struct{ RequestID, EventSource string }
 			if json.Unmarshal(e.Record(), &record) == nil {
-				delete(missing, record.RequestID)
+				if delete(missing, record.RequestID); missing[record.EventSource] > 0 {
+					missing[record.EventSource]--
+				}
 			}
 		}
 	}
-	return len(missing)
+	return total(missing)
+}
+
+func total(counts map[string]int) (n int) {
+	for _, count := range counts {
+		n += count
+	}
+	return n
 }
 
 // metrics returns what the node exports, "" if it does not answer.
@@ -282,5 +304,5 @@ func percentile(times []time.Duration, p int) time.Duration {
 	if len(times) == 0 {
 		return 0
 	}
-	return slices.Sorted(slices.Values(times))[len(times)*p/100].Round(10 * time.Microsecond)
+	return slices.Sorted(slices.Values(times))[min(len(times)*p/100, len(times)-1)].Round(10 * time.Microsecond)
 }

@@ -11,7 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,15 +19,13 @@ import (
 	"github.com/trentkms/trent/api/sigv4"
 )
 
-// awsProtocol is the KMS API with IAM, STS and CloudTrail.
-func awsProtocol(n *neighbours) protocol {
-	return protocol{prepare: func() ([]call, []noise) {
-		return quietCalls(n), append(loudNoises(n), anonymousNoises(n)...)
-	}}
-}
+// awsProtocol is the KMS API with IAM, STS and the services beside them.
+var awsProtocol = protocol{calls: quietCalls, noises: func(n *neighbours) []noise {
+	return slices.Concat(loudNoises(n), serviceNoises(n), anonymousNoises(n))
+}}
 
 func quietCalls(n *neighbours) []call {
-	c := n.caller(quietAddress, n.quiet)
+	c := n.caller(quietAddress, n.Quiet)
 	key := c.must("KeyId", kmsRequest("CreateKey", `{}`))
 	one := func(operation, format string, args ...any) call {
 		return call{operation, func(ctx context.Context, p *process) (string, error) {
@@ -47,7 +45,7 @@ func quietCalls(n *neighbours) []call {
 }
 
 func loudNoises(n *neighbours) []noise {
-	root := n.caller(loudAddress, n.loud)
+	root := n.caller(loudAddress, n.Loud)
 	newKey := func(body string) string { return root.must("KeyId", kmsRequest("CreateKey", "%s", body)) }
 	newUser := func(name string) *awsCaller {
 		root.must("UserId", iamRequest("CreateUser", "UserName", name))
@@ -62,7 +60,7 @@ func loudNoises(n *neighbours) []noise {
 	keyPolicy := func(variant int) string {
 		return fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Sid":%q,"Principal":{"AWS":%q},%s}]}`, strings.Repeat("s", 24<<10), loudAccount, heavy(variant, 1500))
 	}
-	key, granted, changed := newKey(`{}`), newKey(`{}`), newKey(`{}`)
+	key, granted, listed, changed := newKey(`{}`), newKey(`{}`), newKey(`{}`), newKey(`{}`)
 	signing := newKey(`{"KeySpec":"ECC_NIST_P521","KeyUsage":"SIGN_VERIFY"}`)
 	large := newKey(fmt.Sprintf(`{"Policy":%q}`, keyPolicy(0)))
 	user, nobody := newUser("heavy"), newUser("nobody")
@@ -75,6 +73,30 @@ func loudNoises(n *neighbours) []noise {
 		return kmsRequest("Encrypt", `{"KeyId":%q,"Plaintext":"eA==","EncryptionContext":{"k":%q}}`, key, strings.Repeat("v", context))
 	}
 	pair := kmsRequest("GenerateDataKeyPair", `{"KeyId":%q,"KeyPairSpec":"RSA_2048"}`, key)
+	grant := func(key string, round int) awsRequest {
+		pairs := make([]string, 8)
+		for i := range pairs {
+			pairs[i] = fmt.Sprintf(`"%d-%d%s":"%s"`, round, i, strings.Repeat("𝄞", 2000), strings.Repeat("v", 384))
+		}
+		return kmsRequest("CreateGrant", `{"KeyId":%q,"GranteePrincipal":"arn:aws:iam::%s:root","Operations":["Decrypt"],`+
+			`"Constraints":{"EncryptionContextSubset":{%s}}}`, key, loudAccount, strings.Join(pairs, ","))
+	}
+	for i := range 100 / n.Shrink {
+		root.must("GrantId", grant(listed, i))
+	}
+	heavyKeys := make([]string, 200/n.Shrink) // compiled, their policies are more than the caches hold
+	for i := range heavyKeys {
+		heavyKeys[i] = newKey(fmt.Sprintf(`{"Policy":%q}`, keyPolicy(i)))
+	}
+	grants := make(chan string, 1<<16) // oldest first
+	addGrant := func(ctx context.Context, p *process, round int) string {
+		a := root.send(ctx, p, grant(granted, round))
+		if a.outcome == "OK" {
+			grants <- a.member("GrantId")
+		}
+		return a.outcome
+	}
+	n.fill = addGrant
 	return []noise{
 		{"cheap calls", 600, root.always(encrypt(1))},
 		{"large records", 8, root.always(encrypt(8000))},
@@ -88,21 +110,24 @@ func loudNoises(n *neighbours) []noise {
 			session.credentials = a.credentials()
 			return session.send(ctx, p, encrypt(1)).outcome
 		}},
-		{"large grants", 32, root.each(func(round int) awsRequest {
-			pairs := make([]string, 8)
-			for i := range pairs {
-				pairs[i] = fmt.Sprintf(`"%d-%d%s":%q`, round, i, strings.Repeat("𝄞", 2000), strings.Repeat("v", 384))
+		{"large grants", 32, func(ctx context.Context, p *process, round int) string {
+			outcome := addGrant(ctx, p, round)
+			if outcome == full && len(grants) > 32 { // makes room, so that the state goes on changing
+				root.send(ctx, p, kmsRequest("RevokeGrant", `{"KeyId":%q,"GrantId":%q}`, granted, <-grants))
 			}
-			return kmsRequest("CreateGrant", `{"KeyId":%q,"GranteePrincipal":"arn:aws:iam::%s:root","Operations":["Decrypt"],`+
-				`"Constraints":{"EncryptionContextSubset":{%s}}}`, granted, loudAccount, strings.Join(pairs, ","))
-		})},
-		{"keys with heavy policies", 8, func(ctx context.Context, p *process, round int) string {
-			a := root.send(ctx, p, kmsRequest("CreateKey", `{"Policy":%q}`, keyPolicy(round)))
-			if a.outcome != "OK" {
-				return a.outcome
-			}
-			return root.send(ctx, p, kmsRequest("Encrypt", `{"KeyId":%q,"Plaintext":"eA=="}`, a.member("KeyId"))).outcome
+			return outcome
 		}},
+		{"new keys with heavy policies", 4, root.each(func(round int) awsRequest {
+			return kmsRequest("CreateKey", `{"Policy":%q}`, keyPolicy(round))
+		})},
+		{"keys with heavy policies", 8, root.each(func(round int) awsRequest {
+			return kmsRequest("Encrypt", `{"KeyId":%q,"Plaintext":"eA=="}`, heavyKeys[round%len(heavyKeys)])
+		})},
+		{"heavy IAM policies", 8, root.each(func(round int) awsRequest {
+			document := `{"Version":"2012-10-17","Statement":{` + heavy(round%10, 600) + `}}`
+			return iamRequest("PutUserPolicy", "UserName", "heavy", "PolicyName", "p", "PolicyDocument", document)
+		})},
+		{"small changes", 64, root.always(kmsRequest("UpdateKeyDescription", `{"KeyId":%q,"Description":"loud"}`, signing))},
 		{"large changes", 16, root.each(func(round int) awsRequest {
 			return kmsRequest("PutKeyPolicy", `{"KeyId":%q,"Policy":%q}`, changed, keyPolicy(round))
 		})},
@@ -113,20 +138,47 @@ func loudNoises(n *neighbours) []noise {
 			return root.send(ctx, p, pair).outcome
 		}},
 		{"slow signatures", 16, root.always(kmsRequest("Sign", `{"KeyId":%q,"Message":"eA==","SigningAlgorithm":"ECDSA_SHA_512"}`, signing))},
-		{"large lists", 8, root.always(kmsRequest("ListGrants", `{"KeyId":%q,"Limit":100}`, granted))},
+		{"large lists", 8, root.always(kmsRequest("ListGrants", `{"KeyId":%q,"Limit":100}`, listed))},
 		{"audit searches", 4, root.always(awsRequest{"cloudtrail", "TrentAudit.SearchEvents", `{"MaxResults":200}`})},
 		{"unread responses", 600, root.unread(kmsRequest("GetKeyPolicy", `{"KeyId":%q}`, large), 8)},
-		{"unread lists", 64, root.unread(kmsRequest("ListGrants", `{"KeyId":%q,"Limit":100}`, granted), 2)},
+		{"unread lists", 64, root.unread(kmsRequest("ListGrants", `{"KeyId":%q,"Limit":100}`, listed), 2)},
+	}
+}
+
+// serviceNoises are calls of CloudWatch, the tagging API, Service Quotas and the console.
+func serviceNoises(n *neighbours) []noise {
+	root := n.caller(loudAddress, n.Loud)
+	tags, queries := make([]string, 50), make([]string, 100)
+	for key := range 200 / n.Shrink {
+		for i := range tags {
+			tags[i] = fmt.Sprintf(`{"TagKey":"%0128d","TagValue":"%0256d"}`, i, key)
+		}
+		root.must("KeyId", kmsRequest("CreateKey", `{"Tags":[%s]}`, strings.Join(tags, ",")))
+	}
+	for i := range queries {
+		queries[i] = fmt.Sprintf(`{"Id":"q%d","MetricStat":{"Period":60,"Stat":"Sum","Metric":{"Namespace":"AWS/Usage","MetricName":"CallCount",`+
+			`"Dimensions":[{"Name":"Type","Value":"API"},{"Name":"Resource","Value":"Encrypt"},{"Name":"Service","Value":"KMS"},{"Name":"Class","Value":"None"}]}}}`, i)
+	}
+	const cloudWatch, tagging = "GraniteServiceVersion20100801.", "ResourceGroupsTaggingAPI_20170126."
+	now := time.Now().Unix()
+	data := fmt.Sprintf(`{"StartTime":%d,"EndTime":%d,"MetricDataQueries":[%s]}`, now-86400, now+86400, strings.Join(queries, ","))
+	return []noise{
+		{"CloudWatch: data", 8, root.always(awsRequest{"monitoring", cloudWatch + "GetMetricData", data})},
+		{"CloudWatch: metrics", 8, root.always(awsRequest{"monitoring", cloudWatch + "ListMetrics", `{}`})},
+		{"tagging: resources", 8, root.always(awsRequest{"tagging", tagging + "GetResources", `{}`})},
+		{"tagging: keys", 8, root.always(awsRequest{"tagging", tagging + "GetTagKeys", `{}`})},
+		{"Service Quotas", 8, root.always(awsRequest{"servicequotas", "ServiceQuotasV20190624.ListServiceQuotas", `{"ServiceCode":"kms"}`})},
+		{"console sessions", 8, root.always(awsRequest{"sts", "TrentConsole.CreateConsoleSession", `{}`})},
 	}
 }
 
 func anonymousNoises(n *neighbours) []noise {
 	unsigned := n.caller(anonymousAddress, sigv4.Credentials{})
-	forger := n.caller(anonymousAddress, sigv4.Credentials{AccessKeyID: n.key, SecretAccessKey: bytes.Repeat([]byte("x"), 40)})
+	forger := n.caller(anonymousAddress, sigv4.Credentials{AccessKeyID: n.Quiet.AccessKeyID, SecretAccessKey: bytes.Repeat([]byte("x"), 40)})
 	list, head := kmsRequest("ListKeys", `{}`), "POST / HTTP/1.1\r\nHost: node\r\nX-Amz-Target: TrentService.Encrypt\r\n"
 	sends := func(text string) func(context.Context, *process, int) string {
 		b := []byte(text)
-		return func(ctx context.Context, p *process, _ int) string { return unsigned.stall(ctx, p, b) }
+		return func(ctx context.Context, p *process, _ int) string { return unsigned.stall(ctx, p.api, b) }
 	}
 	return []noise{
 		{"anonymous: wrong signatures", 200, forger.always(list)},
@@ -156,8 +208,11 @@ type awsAnswer struct{ outcome, requestID, body string }
 
 // member finds a text in JSON or XML.
 func (a awsAnswer) member(name string) string {
-	if m := regexp.MustCompile(name + `(?:":"|>)([^"<]*)`).FindStringSubmatch(a.body); m != nil {
-		return m[1]
+	for _, marks := range [][2]string{{`":"`, `"`}, {">", "<"}} {
+		if _, rest, found := strings.Cut(a.body, name+marks[0]); found {
+			text, _, _ := strings.Cut(rest, marks[1])
+			return text
+		}
 	}
 	return ""
 }
@@ -207,6 +262,10 @@ func (c *awsCaller) send(ctx context.Context, p *process, q awsRequest) awsAnswe
 	if err != nil {
 		return awsAnswer{outcome: "unsent", body: err.Error()}
 	}
+	return c.do(r)
+}
+
+func (c *awsCaller) do(r *http.Request) awsAnswer {
 	resp, err := c.http.Do(r)
 	if err != nil {
 		return awsAnswer{outcome: "unanswered", body: err.Error()}
@@ -248,16 +307,16 @@ func (c *awsCaller) unread(q awsRequest, times int) func(context.Context, *proce
 		if r, err := c.build(ctx, p, q); err != nil || r.Write(&text) != nil {
 			return "unsent"
 		}
-		return c.stall(ctx, p, bytes.Repeat(text.Bytes(), times))
+		return c.stall(ctx, p.api, bytes.Repeat(text.Bytes(), times))
 	}
 }
 
 // stall sends some bytes on a new connection, and keeps it open for 15 seconds.
-func (c *awsCaller) stall(ctx context.Context, p *process, text []byte) string {
+func (c *awsCaller) stall(ctx context.Context, address string, text []byte) string {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
 	defer func() { <-ctx.Done() }()
-	conn, err := c.dialer.DialContext(ctx, "tcp", p.api)
+	conn, err := c.dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return "unconnected"
 	}
