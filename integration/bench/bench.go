@@ -69,8 +69,11 @@ func (b *bench) build(ctx context.Context) error {
 	b.trent = filepath.Join(b.dir, "trent")
 	root, err := trenttest.Root()
 	if err == nil {
-		profile := filepath.Join(root, "cmd/trent/release.pgo")
-		cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-pgo", profile, "-o", b.trent, "github.com/trentkms/trent/cmd/trent")
+		how := "-pgo=" + filepath.Join(root, "cmd/trent/release.pgo")
+		if b.profile != "" {
+			how = "-tags=profile"
+		}
+		cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", how, "-o", b.trent, "github.com/trentkms/trent/cmd/trent")
 		cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
 		err = cmd.Run()
 	}

@@ -55,11 +55,11 @@ func TestTable(t *testing.T) {
 // startTestCeiling serves the ceiling in this process.
 func startTestCeiling(t *testing.T) *endpoint {
 	t.Helper()
-	c := &ceiling{}
-	if err := c.setKeys(time.Now()); err != nil {
+	aead, err := ceilingCipher()
+	if err != nil {
 		t.Fatal(err)
 	}
-	s := httptest.NewTLSServer(c)
+	s := httptest.NewTLSServer(&ceiling{aead: aead})
 	t.Cleanup(s.Close)
 	roots := x509.NewCertPool()
 	roots.AddCert(s.Certificate())
@@ -139,6 +139,24 @@ func TestLoad(t *testing.T) {
 	cancel()
 	if _, err := l.run(ended, good, time.Minute, 0); !errors.Is(err, context.Canceled) {
 		t.Errorf("an ended context: got %v", err)
+	}
+}
+
+// TestSkewedDraw: every key can be drawn, and the first hundredth of them gets most of the requests.
+func TestSkewedDraw(t *testing.T) {
+	const draws = 20_000
+	seen, first := map[int]bool{}, 0
+	for range draws {
+		seen[fleetSize{keys: 3, skewed: true}.drawKey()] = true
+		if (fleetSize{keys: 200_000, skewed: true}).drawKey() < 2000 {
+			first++
+		}
+	}
+	if len(seen) != 3 || !seen[0] || !seen[2] {
+		t.Errorf("of three keys %v were drawn, want 0, 1 and 2", seen)
+	}
+	if share := float64(first) / draws; share < 0.58 || share > 0.66 {
+		t.Errorf("the first 2,000 of 200,000 keys got a share of %.2f, want ln 2,001 / ln 200,001 = 0.62", share)
 	}
 }
 

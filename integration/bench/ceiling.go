@@ -22,6 +22,7 @@ import (
 	"runtime"
 	"sort"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
@@ -33,17 +34,23 @@ const ceilingCA = "ca.pem"
 // ceiling is the least that a KMS in Go must do: net/http with TLS, checking a signature with a derived key that is cached, encoding/json, and one
 // AES-256-GCM operation under a single key that is set up once. It has no state, policies, audit log, key derivation, limits or deadlines.
 type ceiling struct {
-	signing *sigv4.SigningKey
-	day     string // the day for which signing is valid
+	signing atomic.Pointer[dayKey]
 	aead    cipher.AEAD
+}
+
+// dayKey is the signing key of a day.
+type dayKey struct {
+	day string
+	key *sigv4.SigningKey
 }
 
 // serveCeiling serves until it is told to stop.
 func serveCeiling(ctx context.Context, out io.Writer) error {
-	c := &ceiling{}
-	if err := c.setKeys(time.Now()); err != nil {
+	aead, err := ceilingCipher()
+	if err != nil {
 		return err
 	}
+	c := &ceiling{aead: aead}
 	cert, err := ceilingCertificate()
 	if err != nil {
 		return err
@@ -69,19 +76,14 @@ func serveCeiling(ctx context.Context, out io.Writer) error {
 	}
 }
 
-func (c *ceiling) setKeys(now time.Time) error {
-	var key [32]byte
-	_, _ = rand.Read(key[:]) // never fails
+// ceilingCipher has a known key, so that the load generator can make ciphertexts by itself.
+func ceilingCipher() (cipher.AEAD, error) {
+	key := sha256.Sum256([]byte(secretKey))
 	block, err := aes.NewCipher(key[:])
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if c.aead, err = cipher.NewGCMWithRandomNonce(block); err != nil {
-		return err
-	}
-	c.day = now.UTC().Format("20060102")
-	c.signing, err = sigv4.DeriveKey([]byte(secretKey), sigv4.Scope{AccessKeyID: accessKey, Date: c.day, Region: regionName, Service: "kms"})
-	return err
+	return cipher.NewGCMWithRandomNonce(block)
 }
 
 // ceilingCertificate creates the ceiling's certificate and writes it to a file for clients.
@@ -140,10 +142,18 @@ func (c *ceiling) verify(r *http.Request, hash [sha256.Size]byte) error {
 	if err := q.Check(time.Now(), regionName, "kms"); err != nil {
 		return err
 	}
-	if s := q.Scope(); s.AccessKeyID != accessKey || s.Date != c.day {
-		return fmt.Errorf("no key for %s on %s", s.AccessKeyID, s.Date)
+	s, k := q.Scope(), c.signing.Load()
+	if s.AccessKeyID != accessKey {
+		return fmt.Errorf("no secret for %s", s.AccessKeyID)
 	}
-	return q.Verify(c.signing, hash)
+	if k == nil || k.day != s.Date {
+		k = &dayKey{day: s.Date}
+		if k.key, err = sigv4.DeriveKey([]byte(secretKey), s); err != nil {
+			return err
+		}
+		c.signing.Store(k)
+	}
+	return q.Verify(k.key, hash)
 }
 
 // message holds the members of the three operations' inputs and outputs.

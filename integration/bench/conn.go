@@ -30,7 +30,19 @@ type request struct {
 	operation string
 	body      []byte
 	hash      [sha256.Size]byte // the hash of body
+	signer    *sigv4.Signer     // nil for the endpoint's
+	// vaultPath and vaultToken make it a request of Vault's API.
+	vaultPath, vaultToken string
 }
+
+// traffic is the requests that a load sends.
+type traffic interface {
+	// next returns a request, which it may make in the given room. It is safe for concurrent use.
+	next(room *request) *request
+}
+
+// next makes a request the traffic that repeats it.
+func (q *request) next(*request) *request { return q }
 
 func newRequest(operation string, body []byte) *request {
 	return &request{operation: operation, body: body, hash: sha256.Sum256(body)}
@@ -56,6 +68,7 @@ type conn struct {
 	out      []byte
 	http     *http.Request
 	answer   []byte
+	drawn    request // room for a traffic's next request
 }
 
 const dialTimeout = 10 * time.Second
@@ -76,21 +89,21 @@ func dial(ctx context.Context, e *endpoint) (*conn, error) {
 	return c, nil
 }
 
-func (c *conn) close() { _ = c.tls.Close() }
+func (c *conn) close() {
+	if c != nil {
+		_ = c.tls.Close()
+	}
+}
 
 // answerTimeout bounds the wait for one answer.
 const answerTimeout = 60 * time.Second
 
-// do signs and sends a request and returns the answer's body, which is valid until the next call. An answer other than 200 is
+// do signs and sends a request and returns the answer's body, which is valid until the next call. An answer other than 200 or 204 is
 // an error.
 func (c *conn) do(q *request) ([]byte, error) {
-	h := c.http
-	h.Header["X-Amz-Target"][0] = "TrentService." + q.operation
-	h.ContentLength = int64(len(q.body))
-	if err := c.endpoint.signer.Sign(h, q.hash, time.Now()); err != nil {
+	if err := c.write(q); err != nil {
 		return nil, err
 	}
-	c.write(q)
 	if err := c.tls.SetDeadline(time.Now().Add(answerTimeout)); err != nil {
 		return nil, err
 	}
@@ -100,8 +113,21 @@ func (c *conn) do(q *request) ([]byte, error) {
 	return c.read()
 }
 
-// write renders the request.
-func (c *conn) write(q *request) {
+// write signs and renders the request.
+func (c *conn) write(q *request) error {
+	if q.vaultPath != "" { // with the headers of Vault's client for Go
+		c.out = fmt.Appendf(c.out[:0], "PUT %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: Go-http-client/1.1\r\nContent-Length: %d\r\n"+
+			"X-Vault-Request: true\r\nX-Vault-Token: %s\r\nAccept-Encoding: gzip\r\n\r\n%s",
+			q.vaultPath, c.endpoint.address, len(q.body), q.vaultToken, q.body)
+		return nil
+	}
+	h := c.http
+	h.Header["X-Amz-Target"][0] = "TrentService." + q.operation
+	h.ContentLength = int64(len(q.body))
+	delete(h.Header, "X-Amz-Security-Token")
+	if err := cmp.Or(q.signer, c.endpoint.signer).Sign(h, q.hash, time.Now()); err != nil {
+		return err
+	}
 	b := append(append(append(c.out[:0], "POST "...), c.endpoint.target()...), " HTTP/1.1\r\nHost: "...)
 	b = append(b, c.endpoint.address...)
 	b = append(b, "\r\nUser-Agent: "+userAgent+"\r\nContent-Length: "...)
@@ -115,6 +141,7 @@ func (c *conn) write(q *request) {
 	}
 	b = append(b, "\r\n\r\n"...)
 	c.out = append(b, q.body...)
+	return nil
 }
 
 // appendID appends a random UUID: the invocation id must differ from call to call, otherwise the server would take a second CreateKey for a retry.
@@ -137,7 +164,7 @@ func (c *conn) read() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the answer: %w", err)
 	}
-	if res.StatusCode != http.StatusOK {
+	if res.StatusCode != http.StatusOK && res.StatusCode != http.StatusNoContent {
 		return nil, fmt.Errorf("%s: %s", res.Status, bytes.TrimSpace(c.answer))
 	}
 	return c.answer, nil

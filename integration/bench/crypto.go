@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,14 +18,7 @@ func (b *bench) crypto(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	pprof, flags := "", []string(nil)
-	if b.profile != "" {
-		if pprof, err = freePort(); err != nil {
-			return err
-		}
-		flags = []string{"--pprof", pprof}
-	}
-	trent, err := b.freshTrent(ctx, flags...)
+	trent, err := b.freshTrent(ctx)
 	if err != nil {
 		return err
 	}
@@ -58,9 +50,6 @@ func (b *bench) crypto(ctx context.Context) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", op, err)
 			}
-			if b.profile != "" && n == 8 {
-				d.profile, d.pprof = op+"-"+b.profile, pprof
-			}
 			err = d.fight(ctx, b)
 			d.close()
 			if err != nil {
@@ -90,11 +79,34 @@ func cryptoTables() (cost, speed *table) {
 // side is one of two servers that are compared, with its load and its results, one value for each round.
 type side struct {
 	server  *server
+	others  []*process // the other nodes of its region
 	load    *load
-	request *request
-	rested  time.Duration // the server's processor time at the end of its last turn; 0 before the first
+	traffic traffic
+	// shared says that the servers are those of another side too, so that only its turns count.
+	shared bool
+	// profile is the file for a CPU profile of the server, pprof where to get it; "" for none.
+	profile, pprof string
+
+	rested   time.Duration // the processor time at the end of its last turn; 0 before the first
+	spent    time.Duration // in all rounds
+	requests int           // of all rounds
 
 	cpu, mallocs, bytes, rate, p50, p99, p999 samples
+}
+
+// mean is the processor time of a request over all rounds, in microseconds.
+func (s *side) mean() float64 { return microseconds(s.spent) / float64(s.requests) }
+
+// processorTime is what the side's servers have used so far.
+func (s *side) processorTime() (sum time.Duration, err error) {
+	for _, p := range append([]*process{s.server.process}, s.others...) {
+		used, err := p.cpu()
+		if err != nil {
+			return 0, err
+		}
+		sum += used
+	}
+	return sum, nil
 }
 
 // duel compares servers at one operation and number of connections: Trent, the ceiling, and on request Trent before a change.
@@ -102,8 +114,6 @@ type duel struct {
 	operation string
 	n         int
 	sides     []*side
-	// profile is the file for a CPU profile of the first side, pprof where to get it; "" for none.
-	profile, pprof string
 }
 
 func (b *bench) newDuel(ctx context.Context, op string, n int, servers ...*server) (*duel, error) {
@@ -119,7 +129,7 @@ func (b *bench) newDuel(ctx context.Context, op string, n int, servers ...*serve
 			d.close()
 			return nil, err
 		}
-		d.sides = append(d.sides, &side{server: s, load: l, request: q})
+		d.sides = append(d.sides, &side{server: s, load: l, traffic: q})
 	}
 	return d, nil
 }
@@ -134,45 +144,58 @@ func (d *duel) close() {
 func (d *duel) fight(ctx context.Context, b *bench) error {
 	slice := b.slice(len(d.sides))
 	for _, s := range d.sides { // connections, caches and pools warm up
-		if _, err := s.load.run(ctx, s.request, slice/4, 0); err != nil {
+		if _, err := s.load.run(ctx, s.traffic, slice/4, 0); err != nil {
+			return err
+		}
+		if err := s.record(ctx, b.duration/2); err != nil {
 			return err
 		}
 	}
-	var profiled chan error
 	for round := range b.rounds {
 		for i := range d.sides {
-			s := d.sides[(i+round)%len(d.sides)]
-			if d.profile != "" && round == 0 && s == d.sides[0] {
-				profiled = make(chan error, 1)
-				go func() { profiled <- saveProfile(ctx, d.pprof, d.profile, slice) }()
-				if _, err := s.load.run(ctx, s.request, slice, 0); err != nil {
-					return err
-				}
-				if err := <-profiled; err != nil {
-					return err
-				}
-			}
-			if err := s.measure(ctx, slice); err != nil {
+			if err := d.sides[(i+round)%len(d.sides)].measure(ctx, slice); err != nil {
 				return err
 			}
 		}
 	}
-	b.progress("%s, %d connections: %s against %s µs", d.operation, d.n, d.sides[0].cpu, d.sides[1].cpu)
+	var costs []string
+	for _, s := range d.sides {
+		costs = append(costs, s.server.name+" "+s.cpu.String())
+	}
+	b.progress("%s, %d connections, µs: %s", d.operation, d.n, strings.Join(costs, ", "))
 	return nil
+}
+
+// record takes a profile of the server under its traffic, if one is wanted.
+func (s *side) record(ctx context.Context, d time.Duration) error {
+	if s.profile == "" {
+		return nil
+	}
+	saved := make(chan error, 1)
+	go func() { saved <- saveProfile(ctx, s.pprof, s.profile, d) }()
+	_, err := s.load.run(ctx, s.traffic, d, 0)
+	return errors.Join(err, <-saved)
 }
 
 // measure is one side's turn. What the server has done since its last turn counts too: Trent syncs and indexes its audit log in the background.
 func (s *side) measure(ctx context.Context, slice time.Duration) error {
-	now, err := s.server.cpu()
+	idle, err := s.processorTime()
 	if err != nil {
 		return err
 	}
-	between := now - cmp.Or(s.rested, now)
 	used, err := s.server.meter()
 	if err != nil {
 		return err
 	}
-	r, err := s.load.run(ctx, s.request, slice, 0)
+	before, err := s.processorTime()
+	if err != nil {
+		return err
+	}
+	r, err := s.load.run(ctx, s.traffic, slice, 0)
+	if err != nil {
+		return err
+	}
+	after, err := s.processorTime()
 	if err != nil {
 		return err
 	}
@@ -180,11 +203,16 @@ func (s *side) measure(ctx context.Context, slice time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if s.rested, err = s.server.cpu(); err != nil {
+	spent := after - before
+	if s.rested > 0 && !s.shared {
+		spent += idle - s.rested
+	}
+	if s.rested, err = s.processorTime(); err != nil {
 		return err
 	}
 	n := float64(r.requests)
-	s.cpu = append(s.cpu, microseconds(between+u.cpu)/n)
+	s.spent, s.requests = s.spent+spent, s.requests+r.requests
+	s.cpu = append(s.cpu, microseconds(spent)/n)
 	s.mallocs, s.bytes = append(s.mallocs, u.mallocs/n), append(s.bytes, u.bytes/n)
 	s.rate = append(s.rate, r.rate())
 	s.p50 = append(s.p50, microseconds(percentile(r.sorted, 0.5)))

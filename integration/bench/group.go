@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 
 // group is a region of several nodes, each a process of its own as trent server runs it.
 type group struct {
+	settings
 	b        *bench
 	dir      string
 	roots    *x509.CertPool
@@ -35,11 +37,19 @@ type member struct {
 	group                  *group
 	dir, config            string
 	address, ops, internal string
+	pprof                  string // where a program that was built for it serves profiles
+}
+
+// groupPIN is the PIN of the nodes' HSMs.
+const groupPIN = "bench bench bench"
+
+func (b *bench) newGroup(s settings) *group {
+	return &group{settings: s, b: b, program: b.trent, roots: x509.NewCertPool()}
 }
 
 // startGroup starts a region of n nodes.
 func (b *bench) startGroup(ctx context.Context, n int) (_ *group, err error) {
-	g := &group{b: b, program: b.trent, roots: x509.NewCertPool()}
+	g := b.newGroup(settings{})
 	defer func() {
 		if err != nil {
 			g.close()
@@ -51,10 +61,15 @@ func (b *bench) startGroup(ctx context.Context, n int) (_ *group, err error) {
 	if err := g.certificate(); err != nil {
 		return nil, err
 	}
-	for i := range n {
+	return g, g.grow(ctx, n)
+}
+
+// grow adds nodes until there are n.
+func (g *group) grow(ctx context.Context, n int) error {
+	for i := len(g.members); i < n; i++ {
 		m, err := g.add(i)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if i == 0 {
 			err = g.initialize(ctx, m)
@@ -65,15 +80,25 @@ func (b *bench) startGroup(ctx context.Context, n int) (_ *group, err error) {
 			err = m.start(ctx)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("node %d: %w", i+1, err)
+			return fmt.Errorf("node %d: %w", i+1, err)
 		}
 	}
-	return g, g.awaitVoters(ctx, n)
+	return g.awaitVoters(ctx, len(g.members))
+}
+
+// tokenConf is the configuration file of SoftHSM2.
+func (g *group) tokenConf() string { return filepath.Join(g.dir, "softhsm2.conf") }
+
+func (g *group) environment() []string {
+	return slices.Concat(os.Environ(), g.env, []string{"SOFTHSM2_CONF=" + g.tokenConf()})
 }
 
 func (g *group) close() {
 	for _, m := range g.members {
 		if m.server != nil {
+			if len(g.members) == 1 { // it may be kept
+				_ = m.stop()
+			}
 			_ = m.cmd.Process.Kill()
 			<-m.ended
 		}
@@ -99,21 +124,18 @@ func (g *group) add(i int) (*member, error) {
 	m := &member{group: g, dir: filepath.Join(g.dir, fmt.Sprint("n", i+1))}
 	m.config = filepath.Join(m.dir, "node.hcl")
 	g.members = append(g.members, m)
-	for _, to := range []*string{&m.address, &m.ops, &m.internal} {
+	for _, to := range []*string{&m.address, &m.ops, &m.internal, &m.pprof} {
 		var err error
 		if *to, err = freePort(); err != nil {
 			return nil, err
 		}
 	}
-	if err := os.Mkdir(m.dir, 0o700); err != nil {
+	if err := os.MkdirAll(m.dir, 0o700); err != nil {
 		return nil, err
 	}
 	text := fmt.Sprintf(`region = %q
 account = "111122223333"
 data_dir = "data"
-hsm "embedded" {
-  pin_file = "pin"
-}
 listener "api" {
   address       = %q
   tls_cert_file = %q
@@ -130,13 +152,14 @@ cluster {
 log {
   level = "error"
 }
-`, regionName, m.address, g.certFile, m.ops, m.internal, g.b.election)
-	return m, errors.Join(os.WriteFile(m.config, []byte(text), 0o600), os.WriteFile(filepath.Join(m.dir, "pin"), []byte("bench bench bench\n"), 0o600))
+`, regionName, m.address, g.certFile, m.ops, m.internal, g.b.election) + g.blocks()
+	return m, errors.Join(os.WriteFile(m.config, []byte(text), 0o600), os.WriteFile(filepath.Join(m.dir, "pin"), []byte(groupPIN+"\n"), 0o600))
 }
 
 // operator runs trent operator.
 func (g *group) operator(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, g.program, append([]string{"operator"}, args...)...)
+	cmd.Env = g.environment()
 	out, err := cmd.Output()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
@@ -179,7 +202,7 @@ func (m *member) start(ctx context.Context) error {
 	}
 	defer func() { _ = log.Close() }()
 	cmd := exec.Command(m.group.program, "server", "--config", m.config)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, append(m.group.environment(), "TRENT_PPROF="+m.pprof)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		return err

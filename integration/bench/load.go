@@ -16,6 +16,15 @@ type result struct {
 	sorted   []time.Duration // latencies
 }
 
+func newResult(start time.Time, latencies []time.Duration) *result {
+	r := &result{requests: len(latencies), took: time.Since(start), sorted: latencies}
+	slices.Sort(r.sorted)
+	return r
+}
+
+// milliseconds returns the latency below which the share p of the requests lies, as text.
+func (r *result) milliseconds(p float64) string { return number(milliseconds(percentile(r.sorted, p))) }
+
 func (r *result) rate() float64 { return float64(r.requests) / r.took.Seconds() }
 
 // load keeps a number of connections open and busy.
@@ -45,9 +54,9 @@ func (l *load) close() {
 	}
 }
 
-// run sends the request on every connection again and again, each time as soon as the previous one is answered, until the time is up or atMost
+// run sends requests on every connection, each as soon as the previous one is answered, until the time is up or atMost
 // requests were sent (0: no limit). The first failure ends it.
-func (l *load) run(ctx context.Context, q *request, d time.Duration, atMost int) (*result, error) {
+func (l *load) run(ctx context.Context, what traffic, d time.Duration, atMost int) (*result, error) {
 	var (
 		wg        sync.WaitGroup
 		stop      atomic.Bool
@@ -63,7 +72,7 @@ func (l *load) run(ctx context.Context, q *request, d time.Duration, atMost int)
 				if n := sent.Add(1); atMost > 0 && n > int64(atMost) {
 					return
 				}
-				if _, err := c.do(q); err != nil {
+				if _, err := c.do(what.next(&c.drawn)); err != nil {
 					errs[i] = err
 					stop.Store(true)
 					return
@@ -75,9 +84,7 @@ func (l *load) run(ctx context.Context, q *request, d time.Duration, atMost int)
 		})
 	}
 	wg.Wait()
-	r := &result{took: time.Since(start), sorted: slices.Concat(latencies...)}
-	r.requests = len(r.sorted)
-	slices.Sort(r.sorted)
+	r := newResult(start, slices.Concat(latencies...))
 	err := errors.Join(append(errs, ctx.Err())...)
 	if err == nil && r.requests == 0 {
 		err = errors.New("not one request was answered in time; give a longer -duration")
@@ -93,4 +100,41 @@ func call(ctx context.Context, e *endpoint, q *request) ([]byte, error) {
 	}
 	defer c.close()
 	return c.do(q)
+}
+
+// paced sends requests at a rate, on whichever connection is free, and measures each from the time when it was due, which shows if a server falls behind.
+func (l *load) paced(ctx context.Context, what traffic, rate int, d time.Duration) (*result, error) {
+	var (
+		wg        sync.WaitGroup
+		next      atomic.Int64
+		latencies = make([][]time.Duration, len(l.conns))
+		errs      = make([]error, len(l.conns))
+		most      = int64(d.Seconds() * float64(rate))
+		start     = time.Now()
+	)
+	for i, c := range l.conns {
+		wg.Go(func() {
+			for ctx.Err() == nil {
+				n := next.Add(1) - 1
+				if n >= most {
+					return
+				}
+				due := start.Add(time.Duration(n) * time.Second / time.Duration(rate))
+				time.Sleep(time.Until(due))
+				if _, errs[i] = c.do(what.next(&c.drawn)); errs[i] != nil {
+					next.Store(most)
+					return
+				}
+				latencies[i] = append(latencies[i], time.Since(due))
+			}
+		})
+	}
+	wg.Wait()
+	r := newResult(start, slices.Concat(latencies...))
+	for _, err := range append(errs, ctx.Err()) {
+		if err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
 }

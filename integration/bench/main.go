@@ -43,6 +43,10 @@ type options struct {
 	markdown string
 	profile  string
 	ceiling  bool
+
+	fleetFrom, fleetTo, loadedKeys int
+	keep, vault                    string
+	soakFor                        time.Duration
 }
 
 // part is one group of measurements.
@@ -53,6 +57,13 @@ type part struct {
 }
 
 var parts = []part{
+	{"fleet", "many keys and sessions, with each HSM, compared with the ceiling and with Vault", (*bench).fleetCost},
+	{"vault", "an encrypt of Vault's API compared with a KMS Encrypt and with Vault", (*bench).vaultAPI},
+	{"audit", "the bytes of a fleet's call in the compressed audit log", (*bench).auditSize},
+	{"distant", "loaded and cold keys on an HSM that is 2 ms away", (*bench).distantHSM},
+	{"nodes", "fleet traffic on one, three and five nodes", (*bench).nodes},
+	{"schedule", "latency at half the peak rate, and a storm of new connections", (*bench).schedule},
+	{"soak", "memory, file descriptors and cost over a long time; runs only if named", (*bench).soak},
 	{"crypto", "Encrypt, Decrypt and GenerateDataKey compared with the ceiling", (*bench).crypto},
 	{"served", "encryption for an external key store, compared with an ordinary Encrypt, and at the rate at which AWS sends requests", (*bench).served},
 	{"create", "CreateKey with its commits and disk writes", (*bench).create},
@@ -88,7 +99,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	defer b.close()
 	chosen := strings.Split(o.parts, ",")
 	for _, p := range parts {
-		if !slices.Contains(chosen, p.name) && o.parts != "all" {
+		if !slices.Contains(chosen, p.name) && (o.parts != "all" || p.name == "soak") {
 			continue
 		}
 		b.progress("%s: %s", p.name, p.what)
@@ -111,7 +122,7 @@ func parseFlags(args []string) (*options, error) {
 	f.StringVar(&o.parts, "parts", "all", "parts to run, joined by commas: "+strings.Join(names, ", "))
 	f.BoolVar(&o.quick, "quick", false, "a first impression: three rounds, six seconds for a measurement, fewer keys")
 	f.StringVar(&o.conns, "conns", "", "numbers of connections, joined by commas (1,8,32,64; CreateKey: 1,8,64)")
-	f.StringVar(&o.ops, "ops", "", "measure only operations whose names contain this")
+	f.StringVar(&o.ops, "ops", "", "measure only operations whose names contain this; in the part fleet: SoftHSM2, Vault, or neither")
 	f.IntVar(&o.keys, "keys", 100_000, "number of keys in the part memory; 100,000 is an account's quota")
 	f.IntVar(&o.manyKeys, "million", 1_000_000, "number of keys in the part million")
 	f.IntVar(&o.shared, "shared", 10_000, "number of multi-Region keys in the part sync")
@@ -121,7 +132,13 @@ func parseFlags(args []string) (*options, error) {
 	f.StringVar(&o.trent, "trent", "", "trent program to measure (built from this tree if not given)")
 	f.StringVar(&o.before, "before", "", "other trent programs, such as the one before a change, joined by commas, which the part crypto measures in the same rounds")
 	f.StringVar(&o.markdown, "markdown", "", "file to write the tables to as Markdown")
-	f.StringVar(&o.profile, "cpuprofile", "", "file to write a CPU profile of trent to, taken during the parts crypto and sync")
+	f.StringVar(&o.profile, "cpuprofile", "", "file to write a CPU profile of trent to, taken during the parts fleet and sync; -trent must be built with -tags profile")
+	f.IntVar(&o.fleetFrom, "fleet-from", 1, "leave out fleets with fewer keys")
+	f.IntVar(&o.fleetTo, "fleet-to", 200_000, "leave out fleets with more keys")
+	f.IntVar(&o.loadedKeys, "loaded-keys", 50_000, "loaded_keys of SoftHSM2 in the part fleet; 0 for the default")
+	f.StringVar(&o.keep, "keep", "", "directory in which the fleets' regions stay for the next run, since filling them takes minutes")
+	f.StringVar(&o.vault, "vault", findVault(), "HashiCorp Vault's program, to compare with")
+	f.DurationVar(&o.soakFor, "soak", time.Hour, "duration of the part soak")
 	f.BoolVar(&o.ceiling, "ceiling", false, "be the server that Trent is compared with (used by this program itself)")
 	if err := f.Parse(args); err != nil {
 		return nil, err
@@ -131,7 +148,7 @@ func parseFlags(args []string) (*options, error) {
 	}
 	if o.quick {
 		o.duration, o.rounds, o.keys = min(o.duration, 6*time.Second), min(o.rounds, 3), min(o.keys, 20_000)
-		o.shared = min(o.shared, 200)
+		o.shared, o.fleetTo = min(o.shared, 200), min(o.fleetTo, smallFleet.keys)
 		o.manyKeys, o.runs = min(o.manyKeys, 50_000), min(o.runs, 2)
 	}
 	if o.rounds < 1 || o.duration < time.Second || o.keys < 1 || o.manyKeys < 1 || o.shared < 1 || o.runs < 1 {

@@ -22,8 +22,8 @@ type process struct {
 	cmd    *exec.Cmd
 	ended  chan struct{} // closed when the process has ended
 	err    error         // how it ended; read after ended
-	client *http.Client
-	url    string // the server's URL
+	client *http.Client  // nil for a server without metrics
+	url    string        // the server's URL
 }
 
 // startTimeout bounds the time until a server prints its address.
@@ -126,8 +126,11 @@ func memoryOf(pid int) (m memory, err error) {
 	return m, nil
 }
 
-// metrics reads the process's own counters: all samples without labels.
+// metrics reads the process's own counters: each sample, and under its bare name the sum over its labels.
 func (p *process) metrics() (map[string]float64, error) {
+	if p.client == nil {
+		return map[string]float64{}, nil
+	}
 	res, err := p.client.Get(p.url + "/metrics")
 	if err != nil {
 		return nil, err
@@ -143,6 +146,9 @@ func (p *process) metrics() (map[string]float64, error) {
 		}
 		if v, err := strconv.ParseFloat(value, 64); err == nil {
 			values[name] = v
+			if bare, _, labelled := strings.Cut(name, "{"); labelled {
+				values[bare] += v
+			}
 		}
 	}
 	if res.StatusCode != http.StatusOK {

@@ -6,10 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/hsm/xks"
@@ -41,7 +37,7 @@ func (b *bench) served(ctx context.Context) error {
 	const conns = 8
 	d := &duel{operation: "Encrypt", n: conns}
 	defer d.close()
-	for _, s := range []*side{{server: proxy, request: q}, {server: trent, request: ordinary}} {
+	for _, s := range []*side{{server: proxy, traffic: q}, {server: trent, traffic: ordinary}} {
 		if s.load, err = newLoad(ctx, s.server.endpoint, conns); err != nil {
 			return err
 		}
@@ -103,43 +99,4 @@ func servedRequest(trent *server, file string) (*server, *request, error) {
 	e := *trent.endpoint
 	e.signer, e.path = signer, c.XksProxyUriPath+"/keys/foo/encrypt"
 	return &server{trent.process, &e, "served"}, newRequest("Encrypt", body), nil
-}
-
-// paced sends requests at a rate, on whichever connection is free, and measures each from the time when it was due, which shows if a server falls behind.
-func (l *load) paced(ctx context.Context, q *request, rate int, d time.Duration) (*result, error) {
-	var (
-		wg        sync.WaitGroup
-		next      atomic.Int64
-		latencies = make([][]time.Duration, len(l.conns))
-		errs      = make([]error, len(l.conns))
-		most      = int64(d.Seconds() * float64(rate))
-		start     = time.Now()
-	)
-	for i, c := range l.conns {
-		wg.Go(func() {
-			for ctx.Err() == nil {
-				n := next.Add(1) - 1
-				if n >= most {
-					return
-				}
-				due := start.Add(time.Duration(n) * time.Second / time.Duration(rate))
-				time.Sleep(time.Until(due))
-				if _, errs[i] = c.do(q); errs[i] != nil {
-					next.Store(most)
-					return
-				}
-				latencies[i] = append(latencies[i], time.Since(due))
-			}
-		})
-	}
-	wg.Wait()
-	r := &result{took: time.Since(start), sorted: slices.Concat(latencies...)}
-	r.requests = len(r.sorted)
-	slices.Sort(r.sorted)
-	for _, err := range append(errs, ctx.Err()) {
-		if err != nil {
-			return nil, err
-		}
-	}
-	return r, nil
 }

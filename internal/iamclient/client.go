@@ -97,6 +97,11 @@ func (c *Client) IAM(ctx context.Context, operation string, in url.Values, out a
 	return c.call(ctx, "iam", "2010-05-08", operation, in, out)
 }
 
+// STS is IAM for an operation of STS.
+func (c *Client) STS(ctx context.Context, operation string, in url.Values, out any) error {
+	return c.call(ctx, "sts", "2011-06-15", operation, in, out)
+}
+
 // maxAnswer bounds an answer, in bytes.
 const maxAnswer = 64 << 20
 
