@@ -8,13 +8,14 @@ import (
 
 	"github.com/miekg/pkcs11"
 
-	"github.com/trentkms/trent/hsm/internal/wrapkey"
+	"github.com/trentkms/trent/hsm/internal/sized"
 )
 
-// binding is the PKCS#11 binding with the two calls that NSS's softoken needs made differently.
+// binding is the PKCS#11 binding with three calls made differently.
 type binding struct {
 	*pkcs11.Ctx
-	path, parameters string
+	parameters string
+	sized      *sized.Library // nil on a system without it
 	// shortLengths is set once the library has refused a buffer of the length that it had asked for.
 	shortLengths atomic.Bool
 }
@@ -31,12 +32,19 @@ func (b *binding) Initialize(...pkcs11.InitializeOption) error {
 	return b.Ctx.Initialize(pkcs11.InitializeWithReserved(unsafe.Pointer(&text[0]))) //nolint:gosec // the binding takes a pointer
 }
 
-// maxWrapped has room for the longest private key, ML-DSA-87 with 5 KiB.
-const maxWrapped = 8 << 10
+// Sign takes one call instead of two. An operation whose buffer was too small is still open.
+func (b *binding) Sign(s pkcs11.SessionHandle, message []byte) ([]byte, error) {
+	if b.sized != nil && len(message) > 0 {
+		if out, err := b.sized.Sign(s, message); !isCode(err, pkcs11.CKR_BUFFER_TOO_SMALL) {
+			return out, err
+		}
+	}
+	return b.Ctx.Sign(s, message)
+}
 
 // WrapKey brings its own buffer to a library that reports too short a length for AES key wrap.
 func (b *binding) WrapKey(s pkcs11.SessionHandle, m []*pkcs11.Mechanism, wrapping, key pkcs11.ObjectHandle) ([]byte, error) {
-	if !slices.Contains(keyWraps, m[0].Mechanism) {
+	if b.sized == nil || !slices.Contains(keyWraps, m[0].Mechanism) {
 		return b.Ctx.WrapKey(s, m, wrapping, key)
 	}
 	if !b.shortLengths.Load() {
@@ -46,5 +54,5 @@ func (b *binding) WrapKey(s pkcs11.SessionHandle, m []*pkcs11.Mechanism, wrappin
 		}
 		b.shortLengths.Store(true)
 	}
-	return wrapkey.Call(b.path, s, m[0].Mechanism, wrapping, key, maxWrapped)
+	return b.sized.WrapKey(s, m[0].Mechanism, wrapping, key)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/hsm/internal/sized"
 )
 
 // Library is one Cryptoki library of the process, initialized. It is safe for concurrent use.
@@ -65,7 +66,7 @@ func loadWith(path, parameters string, log *slog.Logger) (*Library, error) {
 	if ctx == nil {
 		return nil, fmt.Errorf("pkcs11: cannot load %s: is it there, readable, and a PKCS #11 library for this platform?", path)
 	}
-	return newLibrary(path, &binding{Ctx: ctx, path: path, parameters: parameters}, log)
+	return newLibrary(path, &binding{Ctx: ctx, parameters: parameters, sized: sized.Find(path)}, log)
 }
 
 func newLibrary(path string, ck cryptoki, log *slog.Logger) (*Library, error) {

@@ -212,6 +212,33 @@ func TestSessionsAreShared(t *testing.T) {
 	}
 }
 
+// TestLoadsLeaveSessions: a key that is loaded works while more loads wait than there are sessions.
+func TestLoadsLeaveSessions(t *testing.T) {
+	r := newRig(t)
+	cfg := r.newToken()
+	cfg.PoolSize, cfg.CallTimeout = 4, time.Hour
+	m := r.open(cfg)
+	k, cold := newKey(t, m, hsm.Symmetric, hsm.UseDerive), newMaterial(t, m, hsm.Symmetric, hsm.UseDerive)
+	var loads sync.WaitGroup
+	defer loads.Wait()
+	anchor := &m.conn.Load().anchorMu
+	anchor.Lock() // as by an unwrapping that takes long
+	defer anchor.Unlock()
+	for range 10 {
+		loads.Go(func() {
+			if _, err := m.Load(t.Context(), cold); err != nil {
+				t.Errorf("Load among many = %v, want success", err)
+			}
+		})
+	}
+	eventually(t, "the loads wait", func() bool { return m.line.Waiting()+m.loadLine.Waiting() >= 5 })
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	if err := k.DeriveKey(ctx, nil, new([32]byte)); err != nil {
+		t.Errorf("DeriveKey beside ten loads = %v, want success", err)
+	}
+}
+
 // TestDestroyWaits: Destroy waits for the call in flight, whose result is right; later calls are ErrClosed.
 func TestDestroyWaits(t *testing.T) {
 	r := newRig(t)

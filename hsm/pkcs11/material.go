@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/fair"
 )
 
 // keyWrap is the token's mechanism of AES key wrap with padding (RFC 5649).
@@ -163,11 +164,18 @@ func cloneMaterial(m hsm.Material) hsm.Material {
 	return m
 }
 
-// Load checks the material's tag and unwraps it into the anchor session.
+// Load checks the material's tag and unwraps it into the anchor session. Loads get a quarter of the
+// sessions, so that many of them do not hold up the keys that are loaded.
 func (m *Module) Load(ctx context.Context, mat hsm.Material) (hsm.Key, error) {
 	if err := m.can(mat.Type, mat.Usage); err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.CallTimeout)
+	defer cancel()
+	if err := m.loadLine.Take(ctx, fair.TenantOf(ctx), m.loads); err != nil {
+		return nil, unavailable(fmt.Errorf("other keys are being loaded: %w", err))
+	}
+	defer func() { <-m.loads }()
 	k := &key{m: m, mat: cloneMaterial(mat)}
 	_, err := use(ctx, k, mat.Usage, func(*lease, pkcs11.ObjectHandle) (struct{}, error) { return struct{}{}, nil })
 	if err != nil {

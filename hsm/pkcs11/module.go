@@ -31,7 +31,11 @@ type Module struct {
 	closed atomic.Bool
 	places chan struct{} // holds an element for each call in progress
 	line   fair.Line     // of those who wait for a place
-	stuck  atomic.Int64  // calls that are over their limit and still in the library
+	// loads holds an element for each Load in progress. They unwrap one after the other, and would
+	// otherwise wait for that in all the places.
+	loads    chan struct{}
+	loadLine fair.Line
+	stuck    atomic.Int64 // calls that are over their limit and still in the library
 
 	tokenMu sync.Mutex // held while domain keys and transport pairs are made or destroyed
 }
@@ -45,6 +49,7 @@ func (l *Library) openModule(cfg Config) (*Module, error) {
 		return nil, err
 	}
 	m := &Module{cfg: cfg, lib: l, ck: l.ck, log: cfg.Logger, places: make(chan struct{}, cfg.PoolSize), line: fair.NewLine()}
+	m.loads, m.loadLine = make(chan struct{}, max(1, cfg.PoolSize/4)), fair.NewLine()
 	ctx, cancel := context.WithTimeout(context.Background(), cfg.OpenTimeout)
 	defer cancel()
 	if err := m.register(ctx); err != nil {

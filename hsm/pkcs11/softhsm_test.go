@@ -16,6 +16,7 @@ import (
 
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest/softhsm"
+	"github.com/trentkms/trent/hsm/internal/sized"
 	"github.com/trentkms/trent/internal/testutil"
 )
 
@@ -76,7 +77,7 @@ func newRigOf(t testing.TB, path string, between func(cryptoki) cryptoki) *rig {
 	if r.ctx == nil {
 		t.Fatalf("cannot load %s", path)
 	}
-	r.hook = &hook{cryptoki: between(r.ctx)}
+	r.hook = &hook{cryptoki: between(&binding{Ctx: r.ctx, sized: sized.Find(path)})}
 	lib, err := newLibrary(path, r.hook, r.logger())
 	if err != nil {
 		t.Fatal(err)
