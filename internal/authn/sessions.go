@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
@@ -23,6 +24,7 @@ type sessionCache struct {
 	opened  *cache.Cache[sessionID, *region.Session]
 	callers *cache.Cache[sessionID, *region.Caller]
 	keys    *sigv4.KeyCache[sessionID]
+	swept   atomic.Int64 // in minutes since 1970
 }
 
 // opened is an opened token, without its secret.
@@ -36,6 +38,20 @@ func newSessionCache() sessionCache {
 		opened:  cache.New[sessionID, *region.Session](cache.Shared, "sessions"),
 		callers: cache.New[sessionID, *region.Caller](cache.Shared, "callers"),
 		keys:    sigv4.NewKeyCache[sessionID](keyCacheSize),
+	}
+}
+
+// sweep forgets expired sessions, once a minute. They would fill the caches, since a fleet begins new
+// ones all the time.
+func (c *sessionCache) sweep(now time.Time) {
+	if minute := now.Unix() / 60; c.swept.Swap(minute) == minute {
+		return
+	}
+	for id, s := range c.opened.All {
+		if !now.Before(s.Expires) {
+			c.opened.Delete(id)
+			c.callers.Delete(id)
+		}
 	}
 }
 
@@ -79,6 +95,7 @@ func (a *Authenticator) open(ctx context.Context, st *fsm.State, accessKeyID, to
 		return opened{}, err
 	}
 	secret.Wipe()
+	a.sessions.sweep(a.service.Now())
 	a.sessions.opened.Put(session.Account, id, session)
 	return opened{id, session}, nil
 }

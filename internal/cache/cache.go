@@ -136,6 +136,11 @@ func (c *Cache[K, V]) Delete(key K) {
 	}
 }
 
+// All yields the entries. They may be deleted meanwhile.
+func (c *Cache[K, V]) All(yield func(K, V) bool) {
+	c.entries.Range(func(key, e any) bool { return yield(key.(K), e.(*entry).value.(V)) })
+}
+
 // evict removes the oldest entries of the largest owners. One that was used, or is fresh, gets a second
 // chance.
 func (p *Pool) evict(fresh *entry) {

@@ -21,7 +21,7 @@ const (
 	connectionMemory = 192 << 10
 	// defaultSessions is pkcs11.DefaultPoolSize, which a build without cgo lacks.
 	defaultSessions = 16
-	// maxCacheMemory bounds the caches of a node with much memory: they keep ended sessions until they are full.
+	// maxCacheMemory bounds the caches of a node with much memory.
 	maxCacheMemory = 1 << 30
 	// lowAuditSpace is the free space below which the audit log's volume is shared out, and minAuditSpace
 	// the least that is, in bytes.
