@@ -160,7 +160,7 @@ bench: build ## run the benchmarks; DURATION limits each measurement
 
 profile: ## record where requests spend their time, for the compiler of releases (cmd/trent/release.pgo)
 	rm -rf bin/profile && mkdir -p bin/profile
-	cd bin/profile && $(GO) run ../../integration/bench -parts crypto -conns 8 -rounds 1 -duration $(DURATION) -cpuprofile trent
+	cd bin/profile && $(GO) run ../../integration/bench -parts fleet -fleet-from 2000 -fleet-to 20000 -vault "" -rounds 1 -duration $(DURATION) -cpuprofile trent
 	$(GO) tool pprof -proto bin/profile/*-trent > cmd/trent/release.pgo
 
 # ip and iptables are in directories that are not in every user's PATH.
