@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/trentkms/trent/api/audit"
@@ -58,7 +59,7 @@ func (r *Request) recordAllowed(buf []byte) [][]byte {
 	return lines
 }
 
-// records renders the record for the caller's account into buf. A success on the keys or the role of other
+// records renders the record for the caller's account into buf. An allowed call on the keys or the role of other
 // accounts has one more for each owner, tied together by sharedEventID.
 func (r *Request) records(buf []byte, out any) [][]byte {
 	record, owners := r.record(out), r.otherOwners()
@@ -74,9 +75,12 @@ func (r *Request) records(buf []byte, out any) [][]byte {
 	return lines
 }
 
-// otherOwners are the other accounts whose keys or role a successful call has used, each once. An owner
-// also learns that a caller whom it allows still needs a key that is pending deletion.
+// otherOwners are the other accounts whose keys or role a call is about, each once. As at AWS, they
+// also learn of calls that fail, but not of those that are denied: a stranger cannot write to their log.
 func (r *Request) otherOwners() (owners []string) {
+	if r.Outcome.Err != nil && (!r.allowed || strings.HasPrefix(r.Outcome.AuditCode, "AccessDenied")) {
+		return nil
+	}
 	for i := range r.Call.Targets {
 		t, owner := &r.Call.Targets[i], ""
 		if t.Key != nil {
@@ -84,8 +88,7 @@ func (r *Request) otherOwners() (owners []string) {
 		} else if t.Assumed {
 			owner = t.Account
 		}
-		told := r.Outcome.Err == nil || r.allowed && r.Outcome.Message == t.ARN+" is pending deletion."
-		if told && owner != "" && owner != r.Call.Caller.Account && !slices.Contains(owners, owner) {
+		if owner != "" && owner != r.Call.Caller.Account && !slices.Contains(owners, owner) {
 			owners = append(owners, owner)
 		}
 	}
