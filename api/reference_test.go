@@ -45,6 +45,8 @@ func readReference(t *testing.T) map[string]documented {
 // dependent are the actions that an operation asks for beside its own, when the request uses what they are for. The reference does not have
 // them; AWS's guides do, where they describe the operation.
 var dependent = map[string]string{
+	"iam:AddRoleToInstanceProfile":    "iam:PassRole",
+	"iam:CreateInstanceProfile":       "iam:TagInstanceProfile",
 	"iam:CreateOpenIDConnectProvider": "iam:TagOpenIDConnectProvider",
 	"iam:CreatePolicy":                "iam:TagPolicy",
 	"iam:CreateRole":                  "iam:TagRole",
@@ -59,11 +61,12 @@ var dependent = map[string]string{
 
 // ofResources are the condition keys that the reference lists with types of resources and not with actions.
 var ofResources = map[string]string{
-	"key":           "aws:ResourceTag/${TagKey} kms:KeyOrigin kms:KeySpec kms:KeyUsage kms:MultiRegion kms:MultiRegionKeyType kms:ResourceAliases",
-	"oidc-provider": "aws:ResourceTag/${TagKey}",
-	"policy":        "aws:ResourceTag/${TagKey}",
-	"role":          "aws:ResourceTag/${TagKey} iam:ResourceTag/${TagKey}",
-	"user":          "aws:ResourceTag/${TagKey} iam:ResourceTag/${TagKey}",
+	"key":              "aws:ResourceTag/${TagKey} kms:KeyOrigin kms:KeySpec kms:KeyUsage kms:MultiRegion kms:MultiRegionKeyType kms:ResourceAliases",
+	"instance-profile": "aws:ResourceTag/${TagKey}",
+	"oidc-provider":    "aws:ResourceTag/${TagKey}",
+	"policy":           "aws:ResourceTag/${TagKey}",
+	"role":             "aws:ResourceTag/${TagKey} iam:ResourceTag/${TagKey}",
+	"user":             "aws:ResourceTag/${TagKey} iam:ResourceTag/${TagKey}",
 }
 
 // differences are those that are meant, each as path.Match finds it, with the reason.
@@ -76,6 +79,8 @@ var differences = []struct{ what, why string }{
 	{"???:* ???:ResourceTag/${TagKey} of a new one", "what is made has no tags yet, only the request has"},
 	{"kms:TagResource kms:ResourceAliases of a new one", "what is made has no alias yet"},
 	{"iam:List* ???:ResourceTag/${TagKey} of a list", "the list is not one resource"},
+	{"iam:*InstanceProfile* iam:ResourceTag/${TagKey}", "IAM's own name for the tags works for all identities"},
+	{"iam:PassRole iam:AssociatedResourceArn", "there are no instances"},
 	{"iam:List*s on", "AWS's refusals name the path as the resource: …:user/"},
 	{"kms:ListRetirableGrants on", "the retiring principal is the resource, as in AWS's refusals"},
 	{"iam:SimulatePrincipalPolicy on", "it is one of the three"},
@@ -153,6 +158,7 @@ func newReferenceLab(t *testing.T) *referenceLab {
 	user := l.newUser(owner, "app", "")
 	role := l.newRole(owner, "app", rootOf(owner), "")
 	testutil.Must(admin.iam.CreateGroup(ctx, &iam.CreateGroupInput{GroupName: aws.String("app")}))(t)
+	testutil.Must(admin.iam.CreateInstanceProfile(ctx, &iam.CreateInstanceProfileInput{InstanceProfileName: aws.String("app"), Tags: tag("team", "red")}))(t)
 	managed := *testutil.Must(admin.iam.CreatePolicy(ctx, &iam.CreatePolicyInput{PolicyName: aws.String("app"), PolicyDocument: aws.String(allKMS), Tags: tag("team", "red")}))(t).Policy.Arn
 	testutil.Must(admin.iam.TagUser(ctx, &iam.TagUserInput{UserName: aws.String("app"), Tags: tag("team", "red")}))(t)
 	testutil.Must(admin.iam.TagRole(ctx, &iam.TagRoleInput{RoleName: aws.String("app"), Tags: tag("team", "red")}))(t)
@@ -179,7 +185,7 @@ func newReferenceLab(t *testing.T) *referenceLab {
 		"GranteePrincipal": rootOf(owner), "RetiringPrincipal": rootOf(owner), "Operations": []any{"Encrypt"}, "GrantId": *grant.GrantId,
 		"Constraints": map[string]any{"EncryptionContextSubset": pairs, "SourceArn": "arn:aws:s3:us-east-1:111122223333:b"}, "Policy": allKMS, "TagKeys": []any{"team"}, "Description": "x",
 
-		"UserName": "app", "RoleName": "app", "GroupName": "app", "PolicyName": "app", "PolicyArn": managed, "PolicyDocument": allKMS,
+		"InstanceProfileName": "app", "UserName": "app", "RoleName": "app", "GroupName": "app", "PolicyName": "app", "PolicyArn": managed, "PolicyDocument": allKMS,
 		"PermissionsBoundary": managed, "AssumeRolePolicyDocument": allKMS, "AccessKeyId": user.id, "Status": "Active", "VersionId": "v1",
 		"OpenIDConnectProviderArn": provider, "Url": "https://idp.example", "ClientID": "app", "KeySet": "{}", "ThumbprintList": []any{strings.Repeat("0", 40)},
 		"CertificateId": strings.Repeat("A", 32), "CertificateBody": "x",

@@ -138,12 +138,15 @@ func (s *State) Credentials() iter.Seq2[*Identity, *Credential] {
 	}
 }
 
-// CredentialDigest is IdentityDigest, and differs from it if users have credentials. A region that
-// followed its home below LevelCredentials has the users' versions but not their credentials.
+// CredentialDigest is IdentityDigest, and differs from it if users have credentials or there are
+// instance profiles. A region that followed its home below LevelCredentials has neither.
 func (s *State) CredentialDigest() [sha256.Size]byte {
 	sum, n := s.IdentityDigest(), uint64(0)
 	for i := range from[Identity](&s.view, tableIdentities, indexID, nil) {
 		n += uint64(len(i.Credentials))
+		if i.Type == IdentityProfile {
+			n += i.Version
+		}
 	}
 	if n == 0 {
 		return sum

@@ -145,11 +145,14 @@ func eachRow[T any, P interface {
 }
 
 // IdentityDigest returns a digest of the state's identities and their versions. A region that follows another one has the same digest as
-// its home at the same position.
+// its home at the same position. It leaves out instance profiles, which regions below LevelProfiles lack.
 func (s *State) IdentityDigest() [sha256.Size]byte {
 	h := sha256.New()
 	var b bytes.Buffer
 	for ref, version := range s.identityRefs() {
+		if ref.Table == TableIdentities && IsProfile(s.identity(ref.Name)) {
+			continue
+		}
 		b.Reset()
 		b.Write(ref.key())
 		b.WriteByte(0)
@@ -157,6 +160,12 @@ func (s *State) IdentityDigest() [sha256.Size]byte {
 		h.Write(b.Bytes())
 	}
 	return [sha256.Size]byte(h.Sum(nil))
+}
+
+// IsProfile reports whether a row that IdentityChanges yielded is an instance profile.
+func IsProfile(row any) bool {
+	i, ok := row.(*Identity)
+	return ok && i.Type == IdentityProfile
 }
 
 // identityRefs yields every identity with its version, table by table in the order of primary keys.

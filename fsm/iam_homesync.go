@@ -334,7 +334,7 @@ func (in *incoming) fits(ref IdentityRef, row, old any, names map[string]string)
 
 func (in *incoming) refersTo(i *Identity) outcome {
 	for _, id := range i.Groups {
-		if g, ok := in.will(IdentityRef{TableIdentities, "", id}).(*Identity); !ok || g.Type != IdentityGroup || g.Account != i.Account {
+		if g, ok := in.will(IdentityRef{TableIdentities, "", id}).(*Identity); !ok || g.Type != i.joins() || g.Account != i.Account {
 			return conflict("a group of the user does not exist")
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// IdentityType tells users, groups and roles apart. The numbers are stored and never reused.
+// IdentityType tells the kinds of identities apart. The numbers are stored and never reused.
 type IdentityType uint8
 
 // Identity types.
@@ -15,7 +15,13 @@ const (
 	IdentityUser  IdentityType = 1
 	IdentityGroup IdentityType = 2
 	IdentityRole  IdentityType = 3
+	// IdentityProfile is an instance profile. It is no principal: it has a name, tags and at most one role.
+	IdentityProfile IdentityType = 4
 )
+
+// LevelProfiles is the feature level of instance profiles. They come with commands of lower levels, so
+// whoever proposes one checks the level. A region below it follows its home without them.
+const LevelProfiles = LevelCredentials
 
 // Identity is an IAM user, group or role with everything that is attached to it, so that one version stands for all of it. It is put as a
 // whole: the row becomes what the command contains, in every region.
@@ -35,7 +41,7 @@ type Identity struct {
 	Boundary string `cbor:"9,keyasint,omitempty"`
 	// Tags of users and roles are sorted by key.
 	Tags []Tag `cbor:"10,keyasint,omitempty"`
-	// Groups are the unique ids of the groups that a user is in, sorted.
+	// Groups are the unique ids of the groups that a user is in, sorted, or of the role of an instance profile.
 	Groups []string `cbor:"11,keyasint,omitempty"`
 
 	// Trust is a role's trust policy, byte for byte as it was put, TrustPrincipals its principals' unique ids.
@@ -50,7 +56,7 @@ type Identity struct {
 
 	// Version is the index of the last change of the row, its counters apart.
 	Version uint64 `cbor:"30,keyasint"`
-	// Members is the number of a group's users.
+	// Members is the number of a group's users, or of a role's instance profiles.
 	Members int `cbor:"31,keyasint,omitempty"`
 }
 
@@ -71,7 +77,7 @@ type PolicyPrincipal struct {
 const MaxAccessKeys = 2
 
 // maxIdentities are an account's identities of each type, IAM's default quotas.
-var maxIdentities = [...]int{IdentityUser: 5000, IdentityGroup: 300, IdentityRole: 1000}
+var maxIdentities = [...]int{IdentityUser: 5000, IdentityGroup: 300, IdentityRole: 1000, IdentityProfile: 1000}
 
 // PutIdentity adds a user, group or role, or replaces the row whose version was Was (0 = it must be new). Its name must be
 // free and its groups and managed policies must exist. CreatedAt of a row that exists, Version and Members are set.
@@ -92,7 +98,7 @@ func (PutIdentity) Kind() Kind    { return KindPutIdentity }
 func (DeleteIdentity) Kind() Kind { return KindDeleteIdentity }
 
 func (i *Identity) check() error {
-	if i.Type < IdentityUser || i.Type > IdentityRole {
+	if i.Type < IdentityUser || i.Type > IdentityProfile {
 		return fmt.Errorf("unknown type of identity %d", i.Type)
 	}
 	if i.Type != IdentityRole && (i.Trust != "" || len(i.TrustPrincipals) > 0 || i.MaxSession != 0 || i.Description != "") {
@@ -101,7 +107,10 @@ func (i *Identity) check() error {
 	if i.Type == IdentityRole && (i.Trust == "" || i.MaxSession <= 0) {
 		return errors.New("a role without trust policy or session length")
 	}
-	if i.Type == IdentityGroup && (i.Boundary != "" || len(i.Tags) > 0) || i.Type != IdentityUser && len(i.Groups) > 0 {
+	if i.Type == IdentityProfile && (len(i.Groups) > 1 || len(i.Inline) > 0 || len(i.policies()) > 0) {
+		return errors.New("an instance profile with policies or several roles")
+	}
+	if i.Type == IdentityGroup && (i.Boundary != "" || len(i.Tags) > 0) || i.joins() == 0 && len(i.Groups) > 0 {
 		return errors.New("a boundary, tags or groups of an identity that cannot have them")
 	}
 	if i.Boundary != "" {
@@ -117,6 +126,17 @@ func (i *Identity) check() error {
 		checkLength("session length", i.MaxSession, maxQuota),
 		checkLength("length of the description", len(i.Description), maxDescription),
 	)
+}
+
+// joins is the type of the identities in Groups, 0 if there can be none.
+func (i *Identity) joins() IdentityType {
+	switch i.Type {
+	case IdentityUser:
+		return IdentityGroup
+	case IdentityProfile:
+		return IdentityRole
+	}
+	return 0
 }
 
 func (i *Identity) checkInline() error {
@@ -194,7 +214,7 @@ func applyPutIdentity(t *tx, c *PutIdentity) outcome {
 		return stale("the name is taken")
 	case !t.holdsAlone(&i):
 		return stale("a credential is another user's")
-	case old == nil && account.identities(i.Type) >= maxIdentities[i.Type]:
+	case old == nil && t.identityCount(account, i.Type) >= maxIdentities[i.Type]:
 		return stale("the account's identities are at the quota")
 	}
 	i.Members = 0
@@ -218,7 +238,7 @@ func (t *tx) refer(old, next *Identity) outcome {
 	for _, id := range union(old.Groups, next.Groups) {
 		in := has(next.Groups, id)
 		g := t.identity(id)
-		if g == nil || g.Type != IdentityGroup || g.Account != next.Account {
+		if g == nil || g.Type != next.joins() || g.Account != next.Account {
 			return conflict("a group of the user does not exist")
 		}
 		if by := in - has(old.Groups, id); by != 0 {
@@ -312,7 +332,19 @@ func applyDeleteIdentity(t *tx, c *DeleteIdentity) outcome {
 	return done()
 }
 
-// identities returns the account's number of identities of a type.
+// identityCount returns the account's number of identities of a type. Instance profiles have no counter,
+// so that the account's row stays what every version can read.
+func (v *view) identityCount(a *Account, of IdentityType) (n int) {
+	if of != IdentityProfile {
+		return a.identities(of)
+	}
+	for range v.identities(a.ID, of, "") {
+		n++
+	}
+	return n
+}
+
+// identities returns the account's number of users, groups or roles.
 func (a *Account) identities(of IdentityType) int {
 	switch of {
 	case IdentityUser:

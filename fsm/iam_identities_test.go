@@ -198,7 +198,7 @@ func TestIdentitiesInOrder(t *testing.T) {
 
 func TestIdentityBounds(t *testing.T) {
 	for want, body := range map[string]Body{
-		"unknown type":           having(newUser(1), 0, func(i *Identity) { i.Type = 4 }),
+		"unknown type":           having(newUser(1), 0, func(i *Identity) { i.Type = 5 }),
 		"something else than":    having(newUser(1), 0, func(i *Identity) { i.Trust = "{}" }),
 		"without trust policy":   having(newIdentity(account1, IdentityRole, 1), 0, func(i *Identity) { i.Trust = "" }),
 		"that cannot have them":  having(newIdentity(account1, IdentityGroup, 1), 0, func(i *Identity) { i.Boundary = policyID(1) }),

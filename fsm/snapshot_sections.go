@@ -278,7 +278,7 @@ func (l *loader) takeUse(u *KeyUse) error {
 
 // takeIdentity also refuses identities that lookups could not handle.
 func (l *loader) takeIdentity(i *Identity) error {
-	if i.Type < IdentityUser || i.Type > IdentityRole {
+	if i.Type < IdentityUser || i.Type > IdentityProfile {
 		return fmt.Errorf("unknown type of identity %d", i.Type)
 	}
 	i.Account, i.Path = l.interner.string(i.Account), l.interner.string(i.Path)

@@ -17,7 +17,7 @@ import (
 
 // IdentityAct is an operator's change of identities.
 type IdentityAct struct {
-	// Name is CreateAccount, CreateService or DeleteService.
+	// Name is CreateAccount, CreateService, DeleteService, or CreateServiceLinkedRole for a role of KMS.
 	Name        string `json:"name"`
 	Account     string `json:"account,omitempty"`
 	Service     string `json:"service,omitempty"`
@@ -161,6 +161,8 @@ func (s *Service) PerformAct(ctx context.Context, from, requestID string, act *I
 		result, err = s.registerService(ctx, st, act.Service, by)
 	case "DeleteService":
 		err = s.deleteService(ctx, st, act.Service, act.AccessKeyID, by)
+	case "CreateServiceLinkedRole":
+		err = s.createOwnRole(ctx, st, act.Account, act.Service, by)
 	default:
 		return nil, errors.New("the region knows no such act: upgrade it")
 	}
@@ -168,7 +170,7 @@ func (s *Service) PerformAct(ctx context.Context, from, requestID string, act *I
 		return json.Marshal(actAnswer{Error: err.Error()})
 	}
 	var a actAnswer
-	if act.Name != "DeleteService" {
+	if result != nil {
 		plain, err := json.Marshal(result)
 		if err != nil {
 			return nil, err

@@ -39,7 +39,7 @@ func (s *Service) isService(st *fsm.State, principal string) bool {
 func (s *Service) named(st *fsm.State, p policy.PrincipalRef) *fsm.Identity {
 	switch p.Type {
 	case policy.UniqueIDPrincipal:
-		if i := st.Identity(p.Value); i != nil && i.Type != fsm.IdentityGroup {
+		if i := st.Identity(p.Value); i != nil && (i.Type == fsm.IdentityUser || i.Type == fsm.IdentityRole) {
 			return i
 		}
 	case policy.UserPrincipal, policy.RolePrincipal, policy.SessionPrincipal:

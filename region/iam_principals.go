@@ -21,6 +21,7 @@ type IAMConditions struct {
 	SourceIdentity      string // sts:SourceIdentity
 	TransitiveTagKeys   []string
 	AWSServiceName      string // iam:AWSServiceName
+	PassedToService     string // iam:PassedToService
 }
 
 // BuiltInPolicy is a managed policy that every account can attach and none can change.
@@ -42,6 +43,8 @@ var IdentityKinds = [...]IdentityKind{
 	fsm.IdentityUser:  {"User", "user", "AIDA", 2048, "PoliciesPerUser"},
 	fsm.IdentityGroup: {"Group", "group", "AGPA", 5120, "PoliciesPerGroup"},
 	fsm.IdentityRole:  {"Role", "role", "AROA", 10240, "PoliciesPerRole"},
+
+	fsm.IdentityProfile: {Title: "InstanceProfile", Resource: "instance-profile", Prefix: "AIPA"},
 }
 
 // IdentityARN is the ARN of a user, group or role.

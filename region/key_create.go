@@ -31,12 +31,6 @@ type CreateKeyInput struct {
 	replica bool `wire:"-"`
 }
 
-// serviceLinkedRole is the role under which multi-Region keys are synchronized. A caller that makes a primary must be allowed to create the
-// role, which is built in here.
-func serviceLinkedRole(partition, account string) string {
-	return arn.Prefix + partition + ":iam::" + account + ":role/aws-service-role/mrk.kms.amazonaws.com/AWSServiceRoleForKeyManagementServiceMultiRegionKeys"
-}
-
 // spec is the key spec asked for, under either of its names.
 func (in *CreateKeyInput) spec() shape.KeySpec {
 	if v, ok := in.CustomerMasterKeySpec.Get(); ok {
@@ -94,10 +88,7 @@ func (in *CreateKeyInput) Resolve(r *Resolver) error {
 	}
 	me := r.Call.Caller.Account
 	if in.MultiRegion && !in.replica {
-		linked := Conditions{IAM: &IAMConditions{AWSServiceName: "mrk.kms" + ServiceSuffix}}
-		r.Call.Targets = append(r.Call.Targets, Target{
-			Permission: "iam:CreateServiceLinkedRole", Account: me, ARN: serviceLinkedRole(r.Service.names.Partition, me), Conditions: linked,
-		})
+		r.ownRole(multiRegionService)
 	}
 	if len(in.Tags) == 0 {
 		return nil
@@ -169,6 +160,9 @@ func (s *Service) proposeKey(ctx context.Context, c *Call, in *CreateKeyInput, k
 	if res.Repeat {
 		c.Objects = res.Objects
 		return s.CreateKeyAgain(ctx, c, in)
+	}
+	if in.MultiRegion && !in.replica {
+		s.ensureOwnRole(ctx, c, multiRegionService)
 	}
 	return out, nil
 }

@@ -7,25 +7,14 @@ import (
 	"errors"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/shape"
 )
 
-// clusterLinkedRole is the role with which AWS manages the cluster. Whoever creates a key store must be allowed to create it; here it is built in.
-func clusterLinkedRole(partition, account string) string {
-	return arn.Prefix + partition + ":iam::" + account + ":role/aws-service-role/cks.kms.amazonaws.com/AWSServiceRoleForKeyManagementServiceCustomKeyStores"
-}
-
 // resolveCluster adds the further permissions that a store in an HSM cluster needs.
 func resolveCluster(r *Resolver) {
-	me := r.Call.Caller.Account
-	r.Call.Targets = append(r.Call.Targets,
-		Target{Permission: "cloudhsm:DescribeClusters", Account: me, ARN: "*"},
-		Target{
-			Permission: "iam:CreateServiceLinkedRole", Account: me, ARN: clusterLinkedRole(r.Service.names.Partition, me),
-			Conditions: Conditions{IAM: &IAMConditions{AWSServiceName: "cks.kms" + ServiceSuffix}},
-		})
+	r.Call.Targets = append(r.Call.Targets, Target{Permission: "cloudhsm:DescribeClusters", Account: r.Call.Caller.Account, ARN: "*"})
+	r.ownRole(keyStoreService)
 }
 
 func clusterNotFound(id string) error {

@@ -142,6 +142,9 @@ func (s *Service) proposeStore(ctx context.Context, c *Call, in *CreateCustomKey
 	if err != nil {
 		return nil, err
 	}
+	if row.Cluster != nil {
+		s.ensureOwnRole(ctx, c, keyStoreService)
+	}
 	return out, nil
 }
 

@@ -60,6 +60,8 @@ func (c *Conditions) ofIAM(k *policy.Key, in *region.IAMConditions) (policy.Valu
 		return policy.NonEmpty(in.PolicyARN), true
 	case "iam:awsservicename":
 		return policy.NonEmpty(in.AWSServiceName), true
+	case "iam:passedtoservice":
+		return policy.NonEmpty(in.PassedToService), true
 	case "iam:permissionsboundary":
 		return policy.NonEmpty(in.PermissionsBoundary), true
 	case "sts:sourceidentity":

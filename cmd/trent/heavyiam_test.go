@@ -48,6 +48,11 @@ var anew = map[string]func(*heavyLab) string{
 		l.iam("CreateGroup", "GroupName", name, "Path", longPath)
 		return name
 	},
+	"{profile}": func(l *heavyLab) string {
+		name := l.unique(128)
+		l.iam("CreateInstanceProfile", "InstanceProfileName", name, "Path", longPath)
+		return name
+	},
 	"{provider}": (*heavyLab).provider,
 	"{managed}": func(l *heavyLab) string {
 		return fromXML(l.iam("CreatePolicy", append([]string{"PolicyName", l.unique(128), "PolicyDocument", spacious}, tags("Tags", 50)...)...), "Arn")
@@ -192,6 +197,17 @@ var heavyIAM = map[string]heavy{
 	}},
 	"GetServiceLinkedRoleDeletionStatus": identity("GetServiceLinkedRoleDeletionStatus", "DeletionTaskId",
 		"task/aws-service-role/autoscaling.amazonaws.com/AWSServiceRoleForAutoScaling/AROA"+strings.Repeat("A", 900)),
+
+	"AddRoleToInstanceProfile": identity("AddRoleToInstanceProfile", "InstanceProfileName", "{profile}", "RoleName", "{role}"),
+	"CreateInstanceProfile":    manyTags("CreateInstanceProfile", "InstanceProfileName", "{name}", "Path", longPath),
+	"DeleteInstanceProfile":    identity("DeleteInstanceProfile", "InstanceProfileName", "{profile}"),
+	"GetInstanceProfile":       identity("GetInstanceProfile", "InstanceProfileName", "{profile}"),
+	"ListInstanceProfileTags":  identity("ListInstanceProfileTags", "InstanceProfileName", "{profile}"),
+	"ListInstanceProfiles":     identity("ListInstanceProfiles", "MaxItems", all),
+	"RemoveRoleFromInstanceProfile": with(identity("RemoveRoleFromInstanceProfile", "InstanceProfileName", "{profile}", "RoleName", "{role}"),
+		first("AddRoleToInstanceProfile", "")),
+	"TagInstanceProfile":   manyTags("TagInstanceProfile", "InstanceProfileName", "{profile}"),
+	"UntagInstanceProfile": identity("UntagInstanceProfile", "InstanceProfileName", "{profile}", "TagKeys.member.1", "k"),
 
 	// Of what nobody has here.
 	"DeleteLoginProfile":             refusedAs("NoSuchEntity", identity("DeleteLoginProfile", "UserName", "{user}")),

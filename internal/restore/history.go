@@ -289,6 +289,7 @@ var operatorEvents = map[effect][]string{
 	lost: {
 		"AddOperator", "ApproveCertificate", "BeginIncarnation", "ConfirmRegion", "CreateAccount", "CreateFederationToken",
 		"CreateRootAccessKey", "CreateServedCredential", "CreateServedStore", "CreateService", "FederateRegion",
+		"CreateServiceLinkedRole",
 		"HandOutKeyMaterial", "HandOutSessionKeys", "RecoverQuorum", "RecoverRootCredentials", "RequestConfirmation",
 		"RestoreSnapshot", "SeedAlias", "SeedKey", "SetBackTime", "UnblockServedStore",
 	},

@@ -233,6 +233,7 @@ func TestRevokes(t *testing.T) {
 	gives := []string{
 		"CreateAccessKey", "CreateGroup", "CreateOpenIDConnectProvider", "CreatePolicy", "CreateRole", "CreateUser",
 		"UpdateGroup", "UpdateRoleDescription", "CreateServiceSpecificCredential", "UploadSigningCertificate",
+		"CreateInstanceProfile", "AddRoleToInstanceProfile",
 		"CreateServiceLinkedRole", "ConnectCustomKeyStore", "CreateCustomKeyStore",
 		"CreateAlias", "CreateGrant", "CreateKey", "EnableKey", "EnableKeyRotation", "ImportKeyMaterial", "ReplicateKey",
 		"RotateKeyOnDemand", "UpdateKeyDescription", "UpdatePrimaryRegion",

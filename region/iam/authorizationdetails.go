@@ -54,7 +54,7 @@ type RoleDetail struct {
 	ARN                      string            `wire:"Arn"`
 	CreateDate               time.Time         `wire:"CreateDate"`
 	AssumeRolePolicyDocument Document          `wire:"AssumeRolePolicyDocument"`
-	InstanceProfileList      []Empty           `wire:"InstanceProfileList"`
+	InstanceProfileList      []InstanceProfile `wire:"InstanceProfileList"`
 	RolePolicyList           []PolicyDetail    `wire:"RolePolicyList"`
 	AttachedManagedPolicies  []AttachedPolicy  `wire:"AttachedManagedPolicies"`
 	PermissionsBoundary      *AttachedBoundary `wire:"PermissionsBoundary"`
@@ -101,6 +101,9 @@ func (d detail) AnswerSize() int {
 	}
 	for _, t := range d.identity.Tags {
 		n += region.ItemBytes/8 + len(t.Key) + len(t.Value)
+	}
+	if d.identity.Type == fsm.IdentityRole {
+		n += 2 * region.ItemBytes * d.identity.Members
 	}
 	return n + encodedSize(d.identity.Trust) + region.ItemBytes/4*(len(d.identity.Attached)+len(d.identity.Groups))
 }
@@ -183,7 +186,13 @@ func (s Service) addDetail(c *region.Call, out *AuthorizationDetails, d *detail)
 		out.GroupDetailList = append(out.GroupDetailList, GroupDetail{s.group(i), inline, attached})
 	case fsm.IdentityRole:
 		trust := Document(s.ShowPolicy(c.State, i.Trust, i.TrustPrincipals))
-		out.RoleDetailList = append(out.RoleDetailList, RoleDetail{i.Path, i.Name, i.ID, s.IdentityARN(i), instant(i.CreatedAt), trust, []Empty{}, inline, attached, s.boundary(c.State, i), showTags(i.Tags)})
+		profiles := []InstanceProfile{}
+		for p := range profilesOf(c, i, "") {
+			shown := s.profile(c.State, p)
+			shown.Roles[0].AssumeRolePolicyDocument = "" // it stands beside them, and a role can have a thousand
+			profiles = append(profiles, shown)
+		}
+		out.RoleDetailList = append(out.RoleDetailList, RoleDetail{i.Path, i.Name, i.ID, s.IdentityARN(i), instant(i.CreatedAt), trust, profiles, inline, attached, s.boundary(c.State, i), showTags(i.Tags)})
 	}
 }
 

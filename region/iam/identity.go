@@ -90,6 +90,9 @@ func identityOf(c *region.Call, of fsm.IdentityType, name string) (*fsm.Identity
 }
 
 func noIdentity(of fsm.IdentityType, name string) error {
+	if of == fsm.IdentityProfile {
+		return iamfault.NoSuchEntity("Instance Profile %s cannot be found.", name)
+	}
 	return iamfault.NoSuchEntity("The %s with name %s cannot be found.", region.IdentityKinds[of].Resource, name)
 }
 
@@ -125,6 +128,9 @@ func (s Service) labelIdentity(ctx context.Context, c *region.Call, i *fsm.Ident
 // nameFree refuses a name that another identity of the type has in whatever case.
 func nameFree(c *region.Call, of fsm.IdentityType, name string, self *fsm.Identity) error {
 	if other := c.State.IdentityNamed(c.Caller.Account, of, name); other != nil && (self == nil || other.ID != self.ID) {
+		if of == fsm.IdentityProfile {
+			return iamfault.EntityAlreadyExists("Instance Profile %s already exists.", name)
+		}
 		return iamfault.EntityAlreadyExists("%s with name %s already exists.", region.IdentityKinds[of].Title, name)
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 
 // Named is the member of an input or output that names a user, group or role.
 type Named[N any] interface {
-	OfUser | OfGroup | OfRole
+	OfUser | OfGroup | OfRole | OfProfile
 	naming
 	// named returns the member with another name.
 	named(name string) N

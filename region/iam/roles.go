@@ -7,7 +7,6 @@ import (
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/region"
-	"github.com/trentkms/trent/region/iamfault"
 	"github.com/trentkms/trent/region/policy"
 	"github.com/trentkms/trent/region/shape"
 )
@@ -321,23 +320,4 @@ func (s Service) UpdateAssumeRolePolicy(ctx context.Context, c *region.Call, in 
 	}
 	_, err = s.putIdentity(ctx, c, i, next, nil)
 	return &region.None{}, err
-}
-
-// InstanceProfilesOutput is the list of a role's instance profiles.
-type InstanceProfilesOutput struct {
-	InstanceProfiles []Empty           `wire:"InstanceProfiles"`
-	IsTruncated      bool              `wire:"IsTruncated"`
-	Marker           shape.Opt[string] `wire:"Marker"`
-}
-
-// ListInstanceProfilesForRole returns an empty list, because there are no instance profiles here. Tools call it before they
-// delete a role.
-func (s Service) ListInstanceProfilesForRole(_ context.Context, c *region.Call, in *PageInput[OfRole]) (*InstanceProfilesOutput, error) {
-	if _, err := find(c, in.Of); err != nil {
-		return nil, err
-	}
-	if in.Marker.Set {
-		return nil, iamfault.ValidationError("Invalid Marker.")
-	}
-	return &InstanceProfilesOutput{InstanceProfiles: []Empty{}}, nil
 }

@@ -7,7 +7,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
@@ -85,12 +84,7 @@ func ServiceLinked(i *fsm.Identity) bool {
 // OnlyForService reports whether an identity is a service-linked role that nobody but its service can assume. Path and name do not prove that:
 // CreateRole accepts them with any trust policy, which cannot be changed afterwards.
 func OnlyForService(i *fsm.Identity) bool {
-	return ServiceLinked(i) && i.Trust == linkedTrust(strings.TrimSuffix(i.Path[len(linkedPath):], "/"))
-}
-
-// linkedTrust is the trust policy of a service's role.
-func linkedTrust(service string) string {
-	return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"Service":[` + strconv.Quote(service) + `]},"Action":["sts:AssumeRole"]}]}`
+	return ServiceLinked(i) && i.Trust == region.LinkedRole("", strings.TrimSuffix(i.Path[len(linkedPath):], "/"), "", 0).Trust
 }
 
 func unmodifiable(i *fsm.Identity) error {
@@ -136,11 +130,8 @@ func (s Service) CreateServiceLinkedRole(ctx context.Context, c *region.Call, in
 	if c.State.IdentityNamed(c.Caller.Account, fsm.IdentityRole, name) != nil {
 		return nil, iamfault.InvalidInput("Service role name %s has been taken in this account, please try a different suffix.", name)
 	}
-	i := fsm.Identity{
-		Account: c.Caller.Account, Type: fsm.IdentityRole, Name: name, Path: linkedPath + in.AWSServiceName + "/", CreatedAt: c.Millis(),
-		Description: in.Description.Value, MaxSession: defaultSession,
-		Trust: linkedTrust(in.AWSServiceName),
-	}
+	i := region.LinkedRole(c.Caller.Account, in.AWSServiceName, name, c.Millis())
+	i.Description = in.Description.Value
 	if err := s.fillIdentity(ctx, c, &i, shape.Opt[string]{}, nil); err != nil {
 		return nil, err
 	}

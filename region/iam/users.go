@@ -274,6 +274,8 @@ func deletable(st *fsm.State, i *fsm.Identity) error {
 		return iamfault.DeleteConflict("Cannot delete entity, must delete signing certificates first.")
 	case len(i.Credentials) > 0:
 		return iamfault.DeleteConflict("Cannot delete entity, must delete tokens first.")
+	case i.Type == fsm.IdentityRole && i.Members > 0, i.Type == fsm.IdentityProfile && len(i.Groups) > 0:
+		return iamfault.DeleteConflict("Cannot delete entity, must remove roles from instance profile first.")
 	case i.Members > 0:
 		return iamfault.DeleteConflict("Cannot delete entity, must remove users from group first.")
 	case len(i.Groups) > 0:

@@ -117,7 +117,7 @@ func (e *Engine) tellIdentities(ctx context.Context, st *fsm.State, from string,
 		after, offset = binary.BigEndian.Uint64(r.Cursor[8:]), binary.BigEndian.Uint64(r.Cursor[16:])
 	}
 	t := &told{Position: st.Index(), Full: after == 0, Operator: e.cfg.Identities.OperatorAccount(st)}
-	next := gather(st, after, offset, &t.Rows)
+	next := gather(st, after, offset, r.Credentials, &t.Rows)
 	a := &answer{}
 	if next > 0 {
 		e.hold(from, st)
@@ -138,11 +138,12 @@ func (e *Engine) tellIdentities(ctx context.Context, st *fsm.State, from string,
 	return a, e.sealTold(ctx, st, from, r.Nonce, sign, t, a)
 }
 
-// gather takes rows until a part is full. It returns where the next part begins, 0 at the end.
-func gather(st *fsm.State, after, offset uint64, rows *fsm.IdentityRows) (next uint64) {
+// gather takes rows until a part is full. It returns where the next part begins, 0 at the end. A region
+// that cannot read instance profiles gets none: it would refuse all the rest with them.
+func gather(st *fsm.State, after, offset uint64, profiles bool, rows *fsm.IdentityRows) (next uint64) {
 	size, n := 0, uint64(0)
 	for row := range st.IdentityChanges(after) {
-		if n++; n <= offset {
+		if n++; n <= offset || !profiles && fsm.IsProfile(row) {
 			continue
 		}
 		if size >= toldBytes || rows.Len() >= toldRows {
