@@ -50,6 +50,22 @@ func TestRecordsOfThree(t *testing.T) {
 	}
 }
 
+// TestFailuresReachTheOwner: the owner of a key has a record of a call that was allowed and has failed, and none of a denied one.
+func TestFailuresReachTheOwner(t *testing.T) {
+	l := newGrantLab(t)
+	key := l.keyWith(keyPolicy(rootStatement, named(rootOf(partner), "kms:Encrypt")))
+	testutil.Must(l.as(owner).DisableKey(t.Context(), &kms.DisableKeyInput{KeyId: key}))(t)
+	wantEncrypt(t, "a partner", l.root(partner), key, "DisabledException…")
+	wantEncrypt(t, "a stranger", l.root(stranger), key, "AccessDeniedException…")
+	var got []any
+	for _, r := range l.recorded("Encrypt") {
+		got = append(got, r["recipientAccountId"], r["errorCode"])
+	}
+	if want := []any{partner, "DisabledException", owner, "DisabledException", stranger, "AccessDenied"}; !reflect.DeepEqual(got, want) {
+		t.Errorf("the accounts and errors of the records are %v, want %v", got, want)
+	}
+}
+
 // TestGrantRecords checks the records of the operations on grants, for an own and a foreign key.
 func TestGrantRecords(t *testing.T) {
 	l := newGrantLab(t)
@@ -65,7 +81,7 @@ func TestGrantRecords(t *testing.T) {
 			t.Helper()
 			records := l.recorded(operation)
 			n := 1
-			if foreign && failed == "" && operation != "ListRetirableGrants" {
+			if foreign && operation != "ListRetirableGrants" {
 				n = 2
 			}
 			if len(records) != n {
