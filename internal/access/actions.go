@@ -18,7 +18,7 @@ import (
 // KnownActions returns the actions that calls need, as policies write them, sorted.
 func KnownActions() []string {
 	// What calls need in addition to the permission with their own name.
-	all := []string{"iam:CreateServiceLinkedRole", "sts:SetSourceIdentity", "sts:TagSession"}
+	all := []string{"iam:CreateServiceLinkedRole", "iam:PassRole", "sts:SetSourceIdentity", "sts:TagSession"}
 	for _, p := range policy.Permissions() {
 		all = append(all, p.Action)
 	}

@@ -288,8 +288,8 @@ var operatorEvents = map[effect][]string{
 	},
 	lost: {
 		"AddOperator", "ApproveCertificate", "BeginIncarnation", "ConfirmRegion", "CreateAccount", "CreateFederationToken",
-		"CreateRootAccessKey", "CreateServedCredential", "CreateServedStore", "CreateService", "FederateRegion",
-		"CreateServiceLinkedRole",
+		"CreateRootAccessKey", "CreateServedCredential", "CreateServedStore", "CreateService",
+		"CreateServiceLinkedRole", "FederateRegion",
 		"HandOutKeyMaterial", "HandOutSessionKeys", "RecoverQuorum", "RecoverRootCredentials", "RequestConfirmation",
 		"RestoreSnapshot", "SeedAlias", "SeedKey", "SetBackTime", "UnblockServedStore",
 	},

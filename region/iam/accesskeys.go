@@ -214,7 +214,7 @@ func (s Service) GetAccountSummary(_ context.Context, c *region.Call, _ *Account
 		"AccessKeysPerUserQuota": fsm.MaxAccessKeys, "GroupsPerUserQuota": maxUserGroups, "VersionsPerPolicyQuota": fsm.MaxPolicyVersions,
 		"AttachedPoliciesPerUserQuota": maxAttached, "AttachedPoliciesPerGroupQuota": maxAttached, "AttachedPoliciesPerRoleQuota": maxAttached,
 		"UserPolicySizeQuota": 2048, "GroupPolicySizeQuota": 5120, "RolePolicySizeQuota": 10240, "PolicySizeQuota": managedLimit,
-		"AssumeRolePolicySizeQuota": trustPolicyLimit,
+		"AssumeRolePolicySizeQuota": trustPolicyLimit, "InstanceProfilesQuota": maxProfiles, "InstanceProfiles": countProfiles(c),
 	}
 	if a := c.State.Account(c.Caller.Account); a != nil {
 		m["Users"], m["Groups"], m["Roles"], m["Policies"] = int32(a.Users), int32(a.Groups), int32(a.Roles), int32(a.Policies)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/region"
 )
 
 // A role that an account has given the path and name of a service's, with a trust policy of its own, must stay under the guard rails.
@@ -13,9 +14,9 @@ func TestOnlyForService(t *testing.T) {
 		name, trust string
 		want        bool
 	}{
-		{"AWSServiceRoleForAutoScaling", linkedTrust(service), true},
+		{"AWSServiceRoleForAutoScaling", region.LinkedRole("", service, "", 0).Trust, true},
 		{"AWSServiceRoleForAutoScaling", `{"Statement":[{"Effect":"Allow","Principal":{"AWS":"111122223333"},"Action":"sts:*"}]}`, false},
-		{"mine", linkedTrust(service), false},
+		{"mine", region.LinkedRole("", service, "", 0).Trust, false},
 	} {
 		if got := OnlyForService(&fsm.Identity{Type: fsm.IdentityRole, Name: c.name, Path: linkedPath + service + "/", Trust: c.trust}); got != c.want {
 			t.Errorf("%s, which trusts %s: %v", c.name, c.trust, got)

@@ -159,3 +159,30 @@ func TestIdentitiesAreCompared(t *testing.T) {
 		t.Errorf("a comparison of what is the same takes %d calls", calls)
 	}
 }
+
+// TestProfilesAreWithheld: a region that cannot read instance profiles gets all the rest, and its digest is the home's.
+func TestProfilesAreWithheld(t *testing.T) {
+	home, here, e, _ := newHome(t)
+	here.adopt(e, func([]*fsm.SyncIdentities) {})
+	role := fsm.Identity{Account: account, Type: fsm.IdentityRole, ID: "AROA1", Name: "r", Path: "/", Trust: "{}", MaxSession: 3600}
+	home.propose(&fsm.PutIdentity{Identity: role})
+	plain, whole := home.State().IdentityDigest(), home.State().CredentialDigest()
+	profile := fsm.Identity{Account: account, Type: fsm.IdentityProfile, ID: "AIPA1", Name: "p", Path: "/", Groups: []string{role.ID}}
+	home.propose(&fsm.PutIdentity{Identity: profile})
+	st := home.State()
+	if st.IdentityDigest() != plain || st.CredentialDigest() == whole {
+		t.Error("an instance profile must change the digest of newer regions, and only that")
+	}
+	for reads, want := range map[bool]int{false: 1, true: 2} {
+		var rows fsm.IdentityRows
+		if gather(st, st.Identity(role.ID).Version-1, 0, reads, &rows); len(rows.Identities) != want {
+			t.Errorf("gather with profiles %t takes %d identities, want %d", reads, len(rows.Identities), want)
+		}
+	}
+	if err := e.PullIdentities(t.Context(), true); err != nil || !sameIdentities(here, home) {
+		t.Errorf("PullIdentities = %v, want the home's identities", err)
+	}
+	if reads, has := here.State().FeatureLevel() >= fsm.LevelProfiles, here.State().Identity(profile.ID) != nil; has != reads {
+		t.Errorf("the region can read instance profiles: %t; it has one: %t", reads, has)
+	}
+}
