@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
@@ -130,12 +131,16 @@ func (x *jsonExchange) Perform(ctx context.Context, r *pipeline.Request) (any, e
 	if x.invalid != nil {
 		return nil, x.invalid
 	}
+	if x.op.Change != nil {
+		r.Call.Work.Yield() // each call takes turns of its own
+		return x.op.Change(ctx, x.callKMS, x.in)
+	}
 	return x.op.Do(ctx, &r.Call, x.in)
 }
 
 // Describe implements pipeline.Operation.
 func (x *jsonExchange) Describe(_ *pipeline.Request, record *audit.Record, out any) {
-	record.EventSource, record.ReadOnly = x.api.Source, true
+	record.EventSource, record.ReadOnly = x.api.Source, x.op.Change == nil
 	if x.invalid == nil {
 		record.RequestParameters = x.op.Request.Append(nil, x.in)
 	}
@@ -165,6 +170,10 @@ func (x *jsonExchange) Translate(_ *pipeline.Request, err error) pipeline.Outcom
 func (x *jsonExchange) Encode(r *pipeline.Request, buf []byte) []byte {
 	if r.Outcome.Err != nil {
 		return x.encodeJSONError(r, buf)
+	}
+	if x.op.Change != nil {
+		text, _ := json.Marshal(r.Output) // texts and numbers
+		return append(buf, text...)
 	}
 	return x.op.Output.Append(buf, r.Output)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/fault"
 )
 
 // API is one service.
@@ -32,7 +33,7 @@ type Query struct {
 	Shapes map[string]string
 }
 
-// Operation is one operation. It reads; changes go through package region.
+// Operation is one operation. It reads, or makes its changes by calls of KMS.
 type Operation struct {
 	Input, Output *awsjson.Shape
 	// Request are the members of the input that the record shows.
@@ -49,6 +50,19 @@ type Operation struct {
 	New func() any
 	// Do performs the operation for a caller who may.
 	Do func(ctx context.Context, c *region.Call, in any) (out any, err error)
+	// Change is called instead of Do if it is set. Its output has no shape, and is written by encoding/json.
+	Change func(ctx context.Context, kms KMS, in any) (out any, err error)
+}
+
+// KMS makes a call of KMS as the caller of an operation, and returns its refusal, nil for none.
+type KMS func(ctx context.Context, operation string, in region.Input) *fault.Error
+
+// DefineChange is Define for an operation that calls KMS.
+func DefineChange[In, Out any](change func(ctx context.Context, kms KMS, in *In) (*Out, error), request ...string) *Operation {
+	op := &Operation{Input: awsjson.Compile[In](), New: func() any { return new(In) }}
+	op.Request = op.Input.MustSelect(request...)
+	op.Change = func(ctx context.Context, kms KMS, in any) (any, error) { return change(ctx, kms, in.(*In)) }
+	return op
 }
 
 // Define makes an operation of its function. It panics if a shape is wrong.

@@ -1,5 +1,5 @@
-// Package tagging is the reading half of the Resource Groups Tagging API, for the keys of the
-// caller's account. As at AWS, its own permissions decide, and key policies are not asked.
+// Package tagging is the Resource Groups Tagging API, for the keys of the caller's account. As at AWS,
+// its own permissions decide what is read, and a change is also a call of KMS for each key.
 package tagging
 
 import (
@@ -23,6 +23,9 @@ func API(keyARN func(*fsm.Key) string) *jsonapi.API {
 		"GetResources": jsonapi.Define(resources(keyARN).get, "TagFilters", "ResourceTypeFilters", "ResourceARNList", "ResourcesPerPage"),
 		"GetTagKeys":   jsonapi.Define(getTagKeys),
 		"GetTagValues": jsonapi.Define(getTagValues, "Key"),
+
+		"TagResources":   jsonapi.DefineChange(tagResources, "ResourceARNList", "Tags"),
+		"UntagResources": jsonapi.DefineChange(untagResources, "ResourceARNList", "TagKeys"),
 	}
 	for name, op := range ops {
 		op.Permission = "tag:" + name
