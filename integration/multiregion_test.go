@@ -80,6 +80,7 @@ func TestRegions(t *testing.T) {
 	t.Run("one endpoint", func(t *testing.T) { oneEndpoint(t, s, in) })
 	t.Run("sessions", func(t *testing.T) { sessionsEverywhere(t, s, in) })
 	t.Run("errors", func(t *testing.T) { multiRegionErrors(t, in[s.Region]) })
+	t.Run("stack", func(t *testing.T) { stackOfReplica(t, s, in) })
 	t.Run("restart", func(t *testing.T) { regionsComeBack(t, s, in) })
 	t.Run("identities", func(t *testing.T) { identitiesOfRegions(t, s) })
 }

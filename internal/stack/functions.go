@@ -21,6 +21,7 @@ type scope struct {
 
 	decided map[string]string // conditions; "" while one is worked out
 	spent   int
+	inRule  bool
 }
 
 // eval returns a value with its functions applied, nil for AWS::NoValue.
@@ -150,6 +151,8 @@ func (s *scope) call(function string, argument any) (any, error) {
 		if len(list) == 2 {
 			return strconv.FormatBool(toJSON(list[0]) == toJSON(second)), nil
 		}
+	case "Fn::Contains", "Fn::EachMemberEquals", "Fn::EachMemberIn":
+		return s.membership(function, list)
 	case "Fn::Base64":
 		if isText {
 			return base64.StdEncoding.EncodeToString([]byte(text)), nil

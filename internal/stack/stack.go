@@ -182,7 +182,7 @@ func (r *run) checkParameters() error {
 		p, _ := v.(object)
 		r.hidden = r.hidden || strings.EqualFold(fmt.Sprint(p["NoEcho"]), "true")
 	}
-	return nil
+	return r.scope.checkRules()
 }
 
 func (r *run) output(name string) error {

@@ -30,7 +30,7 @@ var errTooLarge = errors.New("the template is too large or too deeply nested")
 
 // Template is a CloudFormation template.
 type Template struct {
-	parameters, mappings, conditions, resources, outputs object
+	parameters, mappings, conditions, rules, resources, outputs object
 }
 
 var logicalID = regexp.MustCompile(`^[A-Za-z0-9]{1,200}$`) // it has to fit into a tag
@@ -48,6 +48,7 @@ func Parse(text []byte) (*Template, error) {
 	t := &Template{}
 	sections := map[string]*object{
 		"Parameters": &t.parameters, "Mappings": &t.mappings, "Conditions": &t.conditions, "Resources": &t.resources, "Outputs": &t.outputs,
+		"Rules": &t.rules,
 	}
 	for _, name := range sortedKeys(top) {
 		section, isObject := top[name].(object)
@@ -56,7 +57,7 @@ func Parse(text []byte) (*Template, error) {
 			return nil, fmt.Errorf("the section %s is no mapping", name)
 		case to != nil:
 			*to = section
-		case !slices.Contains([]string{"AWSTemplateFormatVersion", "Description", "Metadata", "Rules"}, name):
+		case !slices.Contains([]string{"AWSTemplateFormatVersion", "Description", "Metadata"}, name):
 			return nil, fmt.Errorf("the section %s is not supported", name)
 		}
 	}

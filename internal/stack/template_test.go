@@ -36,6 +36,9 @@ func evaluate(text string) (any, error) {
 		}
 		return map[string]string{"": "id", "Arn": "arn"}, nil
 	}
+	if err := s.checkRules(); err != nil {
+		return nil, err
+	}
 	return s.eval(t.outputs["Value"])
 }
 
@@ -62,7 +65,22 @@ var expressions = map[string]string{
 	`{A: 1, A: 2}`:               "occurs twice",
 	`&a [*a]`:                    "too deeply nested",
 	"x\nTransform: AWS::Include": "Transform is not supported",
+
+	`!Contains [[a], a]`:                                                             "only stand in Rules",
+	asserting + `!Contains [!Ref Teams, b]}]}}`:                                      `"x"`,
+	asserting + `!Contains [!Ref Teams, c]}]}}`:                                      `rule R: the parameters do not meet "assertion 1"`,
+	asserting + `!EachMemberIn [!Ref Teams, [c, b, a]]}]}}`:                          `"x"`,
+	asserting + `!EachMemberIn [!Ref Teams, [a]]}]}}`:                                "do not meet",
+	asserting + `!EachMemberEquals [[a, a], a]}]}}`:                                  `"x"`,
+	asserting + `!EachMemberEquals [!Ref Teams, a], AssertDescription: one team}]}}`: `"one team"`,
+	asserting + `false}], RuleCondition: !Equals [!Ref Stage, test]}}`:               `"x"`,
+	asserting + `false}], RuleCondition: !Equals [!Ref Stage, prod]}}`:               "do not meet",
+	asserting + `true}], Rulecondition: false}}`:                                     "at most a RuleCondition",
+	asserting + `!Equals [!Ref Key, id]}]}}`:                                         "Key is no parameter",
+	asserting + `!Contains [!RefAll "AWS::EC2::VPC::Id", a]}]}}`:                     "Fn::RefAll is not supported",
 }
+
+const asserting = "x\nRules: {R: {Assertions: [{Assert: "
 
 func TestFunctions(t *testing.T) {
 	for expression, want := range expressions {

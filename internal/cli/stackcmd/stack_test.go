@@ -106,6 +106,7 @@ const cdk = "../../stack/testdata/cdk.template.json"
 func TestTemplateOfCDK(t *testing.T) {
 	l, ctx := newLab(t), t.Context()
 	l.idle("create  Data\\w+: key .*alias/orders/data", "plan", "Orders", "--template", cdk)
+	l.idle("exit 2: rule CheckBootstrapVersion: .*version 6 required", "deploy", "Orders", "--template", cdk, "--parameter", "BootstrapVersion=5")
 	file := l.file("")
 	l.run("Done.\nDataArn = arn:aws:kms:", "deploy", "Orders", "--template", cdk, "--outputs-file", file)
 	l.idle("^No changes.\nDataArn = ", "deploy", "Orders", "--template", cdk)
