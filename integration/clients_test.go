@@ -37,7 +37,7 @@ func TestClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("GOFIPS140", "off") // these are not Trent's programs
-	t.Setenv("PATH", built+string(os.PathListSeparator)+os.Getenv("PATH")+":/usr/sbin")
+	t.Setenv("PATH", built+string(os.PathListSeparator)+os.Getenv("PATH")+":/usr/sbin:"+filepath.Join(built, "ansible", "bin"))
 	plugins := filepath.Join(built, "provider", "plugins")
 	t.Setenv("PLUGINS", plugins)
 	t.Setenv("CHECKPOINT_DISABLE", "1") // no update checks
@@ -49,7 +49,7 @@ func TestClients(t *testing.T) {
 			end = begins[i+1][0]
 		}
 		t.Run(string(text[at[2]:at[3]]), func(t *testing.T) {
-			for _, program := range []string{"cosign", "tofu", "weed", "vault"} { // .ci/tools cannot install them everywhere
+			for _, program := range []string{"cosign", "tofu", "weed", "vault", "ansible-playbook"} { // .ci/tools cannot install them everywhere
 				_, err := exec.LookPath(program)
 				if err != nil && regexp.MustCompile(`(?m)^`+program+` `).Match(text[at[0]:end]) {
 					t.Skipf("NOT RUN: %s is not installed", program)
