@@ -70,6 +70,10 @@ func Load(dir string, machine raft.FSM) (st Stopped, err error) {
 // loadSnapshot restores the newest snapshot that can be read, and returns the index at which it ends, 0 if there is none. The log
 // ends at last.
 func loadSnapshot(dir string, last uint64, machine raft.FSM) (uint64, error) {
+	// The library would create the directory. If root does that, the node's user cannot start the node.
+	if _, err := os.Stat(filepath.Join(dir, snapshotDir)); errors.Is(err, os.ErrNotExist) {
+		return 0, nil
+	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, hclog.NewNullLogger())
 	if err != nil {
 		return 0, fmt.Errorf("cluster: open the snapshots: %w", err)

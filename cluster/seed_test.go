@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -186,5 +187,19 @@ func TestLoad(t *testing.T) {
 		if err := Seed(t.TempDir(), id, newMachine(t).State()); err == nil {
 			t.Errorf("seeded as %+v", id)
 		}
+	}
+}
+
+// TestLoadCreatesNothing: root may look at a node that has joined and has not started yet.
+func TestLoadCreatesNothing(t *testing.T) {
+	dir := t.TempDir()
+	if err := Create(dir, Identity{NodeID: NewID(), ClusterID: NewID()}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Load(dir, new(recorder)); err != nil {
+		t.Fatalf("Load(a node that has joined) = %v", err)
+	}
+	if _, err := os.Stat(filepath.Join(dir, snapshotDir)); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("after Load, Stat(%s) = %v, want that it does not exist", snapshotDir, err)
 	}
 }

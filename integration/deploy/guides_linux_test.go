@@ -182,6 +182,12 @@ func (r *reader) follow(steps []step, changes ...string) {
 			if !printed(out) {
 				r.t.Fatalf("%s$ %s printed %q, want %q", name, s.command, out, s.prints)
 			}
+			if strings.HasPrefix(command, "trent operator init") || strings.HasPrefix(command, "trent operator join ") {
+				// An operator who repeats it by mistake must still be able to start the node.
+				if _, err := m.try(command, r.token); err == nil || !strings.Contains(err.Error(), "exit status 3") {
+					r.t.Fatalf("%s$ %s, a second time = %v, want exit status 3", name, s.command, err)
+				}
+			}
 			if key := rootKey.FindStringSubmatch(out); key != nil && name == "n1" {
 				r.here = append(r.here, "AKIAEXAMPLE", key[1], "EXAMPLESECRET", key[2])
 			}
