@@ -1,7 +1,6 @@
 package operatorcmd
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cluster/transport"
@@ -23,6 +23,7 @@ import (
 	"github.com/trentkms/trent/internal/nodeconfig"
 	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/setup"
+	"github.com/trentkms/trent/internal/shares"
 	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region/membership"
 )
@@ -99,6 +100,9 @@ func joinCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if cfg.Cluster == nil && shared != nil {
+				return exit.Usage(errors.New("the configuration has no cluster block: give --address, this machine's IP address or DNS name, to have it written"))
+			}
 			if err := c.asNode(cfg, func() error { return setup.Join(cmd.Context(), cfg, j) }); err != nil {
 				return err
 			}
@@ -152,18 +156,10 @@ func useToken(cmd *cobra.Command, token, file string, j *membership.Joining) (sh
 	return shared, err
 }
 
-// readPasted reads standard input: on a terminal one line, after a prompt.
+// readPasted reads standard input: on a terminal one line, after a prompt and without echo.
 func readPasted(cmd *cobra.Command) ([]byte, error) {
-	in := io.LimitReader(cmd.InOrStdin(), 2*nodeconfig.MaxToken) // twice, for UTF-16
-	if f, ok := cmd.InOrStdin().(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
-			cmd.PrintErr("Join token: ")
-			line, err := bufio.NewReader(in).ReadBytes('\n')
-			if errors.Is(err, io.EOF) {
-				err = nil
-			}
-			return line, err
-		}
+	if f, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(f.Fd())) { //nolint:gosec // a file descriptor
+		return shares.Console{Context: cmd.Context(), In: f, Out: cmd.ErrOrStderr()}.Ask("Join token (hidden): ")
 	}
-	return io.ReadAll(in)
+	return io.ReadAll(io.LimitReader(cmd.InOrStdin(), 2*nodeconfig.MaxToken)) // twice, for UTF-16
 }
