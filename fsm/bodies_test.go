@@ -124,6 +124,13 @@ func goldenCommands() []Command {
 		&LastCredentialUses{[]CredentialUse{{"AKIA1", 1028, "kms"}}},
 		&PutConsoleSession{ConsoleSession{"111122223333", "session-1", 1029}},
 		&DeleteConsoleSession{"111122223333", "session-1"},
+		&PutLogin{Login{
+			"hash", "ALOG1", "111122223333", "AROA1", "OIDP1", 1030, 1031, 1032, "issuer.example", "name", "subject", "audience",
+			"source", []Tag{{"a", "b"}}, 22,
+		}},
+		&RenewLogin{"hash", 1033},
+		&DeleteLogin{"hash"},
+		&CreateAliasedKey{key, "alias/a"},
 	)
 	bodies = append(bodies, goldenSecretBodies()...)
 	bodies = append(bodies, goldenStoreBodies(key)...)
@@ -157,6 +164,14 @@ var unset = map[string]bool{
 	"CreateKey.Key.Set":               true,
 	"CreateKey.Key.Store":             true, // CreateStoreKey has them
 	"CreateKey.Key.External":          true,
+
+	"CreateAliasedKey.Key.DeletionAt":        true,
+	"CreateAliasedKey.Key.PendingWindowDays": true,
+	"CreateAliasedKey.Key.OnDemandRotations": true,
+	"CreateAliasedKey.Key.Current":           true,
+	"CreateAliasedKey.Key.Set":               true,
+	"CreateAliasedKey.Key.Store":             true,
+	"CreateAliasedKey.Key.External":          true,
 
 	"CreateStoreKey.Key.MultiRegion":       true,
 	"CreateStoreKey.Key.DeletionAt":        true,

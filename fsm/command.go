@@ -93,6 +93,8 @@ const (
 	DocOIDCProvider Doc = 11
 	// DocAccountLimits is what an operator has set for an Account; in read sets from LevelAccountLimits on.
 	DocAccountLimits Doc = 12
+	// DocLogin is a login; Name = its hash. In read sets from LevelLogins on.
+	DocLogin Doc = 13
 )
 
 // Read is one document of a read set with the version it had, 0 if it was absent.

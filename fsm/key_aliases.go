@@ -21,6 +21,35 @@ type CreateAlias struct {
 	KeyID   string `cbor:"3,keyasint"`
 }
 
+// KindCreateAliasedKey is the kind of CreateAliasedKey.
+const KindCreateAliasedKey Kind = 283
+
+// CreateAliasedKey is CreateKey and CreateAlias as one change.
+type CreateAliasedKey struct {
+	Key   Key    `cbor:"1,keyasint"`
+	Alias string `cbor:"2,keyasint"`
+}
+
+// Kind implements Body.
+func (CreateAliasedKey) Kind() Kind { return KindCreateAliasedKey }
+
+func (c *CreateAliasedKey) check() error {
+	return errors.Join((&CreateKey{Key: c.Key}).check(), checkAliasName(c.Alias))
+}
+
+func applyCreateAliasedKey(t *tx, c *CreateAliasedKey) outcome {
+	k := c.Key
+	if t.alias(k.Account, c.Alias) != nil {
+		return stale("the alias name is taken")
+	}
+	out := t.addKey(&k)
+	if out.ok() {
+		k.AliasCount = 1
+		t.put(tableAliases, &Alias{Account: k.Account, Name: c.Alias, KeyID: k.ID, CreatedAt: t.now, UpdatedAt: t.now, Version: t.index})
+	}
+	return out
+}
+
 // UpdateAlias re-points an alias from From, which it must point to, to another key.
 type UpdateAlias struct {
 	Account string `cbor:"1,keyasint"`

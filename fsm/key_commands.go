@@ -157,6 +157,11 @@ func (k *Key) checkNew() error {
 
 func applyCreateKey(t *tx, c *CreateKey) outcome {
 	k := c.Key
+	return t.addKey(&k)
+}
+
+// addKey stages k as a new key.
+func (t *tx) addKey(k *Key) outcome {
 	account := t.account(k.Account)
 	switch {
 	case account == nil:
@@ -188,8 +193,8 @@ func applyCreateKey(t *tx, c *CreateKey) outcome {
 	sortTags(k.Tags)
 	k.AliasCount, k.GrantCount = 0, 0
 	k.PolicyVersion, k.TagsVersion, k.AliasVersion = t.index, t.index, t.index
-	t.d.interner.key(&k)
-	t.putKey(&k)
+	t.d.interner.key(k)
+	t.putKey(k)
 	return done(k.ID)
 }
 

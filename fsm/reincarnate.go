@@ -138,6 +138,7 @@ func (d *draft) newCluster(old raft.Configuration, self string, newCA bool) erro
 		for s := range from[ConsoleSession](&t.view, tableConsoleSessions, indexID, nil) { // may have been revoked since
 			t.remove(tableConsoleSessions, s)
 		}
+		t.endLogins(-1) // likewise
 		listeners := t.listenerAuthority()
 		for a := range from[Authority](&t.view, tableAuthorities, indexID, nil) {
 			if newCA || a.Version != listeners.Version {

@@ -82,6 +82,7 @@ var schema = sync.OnceValue(func() *schemata {
 		tableOf(tableSecretNames, index(indexID, (*secretName).primary)),
 		tableOf(tableCredentialUses, index(indexID, (*CredentialUse).primary)),
 		tableOf(tableConsoleSessions, index(indexID, (*ConsoleSession).primary)),
+		tableOf(tableLogins, index(indexID, (*Login).primary), index(indexAccount, (*Login).byAccount)),
 		tableOf(tableKeyStores, index(indexID, (*KeyStore).primary)),
 		tableOf(tableServedStores, index(indexID, (*ServedStore).primary), index(indexPath, (*ServedStore).byPath)),
 		tableOf(tableServedKeys, index(indexID, (*ServedKey).primary)),

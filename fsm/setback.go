@@ -58,6 +58,7 @@ func applySetBackTime(t *tx, c *SetBackTime) outcome {
 			t.remove(tableJoinTokens, j)
 		}
 	}
+	t.endLogins(c.To)
 	t.now = c.To
 	return done()
 }

@@ -125,7 +125,7 @@ func claimOf(body Body) claim {
 	}
 	switch c := body.(type) {
 	case *CreateStoreKey, *CreateClusterKey, *SetDescription, *TagKey, *CreateAlias, *CreateGrant, *CreateServiceGrant,
-		*CreateSecretGrant:
+		*CreateSecretGrant, *CreateAliasedKey:
 		return withinLimits
 	case *PutSecrets:
 		return c.claim()

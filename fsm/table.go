@@ -12,7 +12,7 @@ const LevelInitial = 1
 const LevelSettles = 3
 
 // lastDoc is the highest document number that this version knows.
-const lastDoc = DocAccountLimits
+const lastDoc = DocLogin
 
 // commandRow is one kind of command: all its facts in one place.
 type commandRow struct {
@@ -189,6 +189,10 @@ func commandRows() []commandRow {
 		command(applyEraseSecret, forgotten, since(LevelSecrets)),
 		command(applyPurgeSecrets, forgotten, since(LevelSecrets)),
 		command(applyCreateSecretGrant, since(LevelSecrets)),
+		command(applyPutLogin, forgotten, since(LevelLogins)),
+		command(applyRenewLogin, forgotten, since(LevelLogins)),
+		command(applyDeleteLogin, forgotten, since(LevelLogins)),
+		command(applyCreateAliasedKey, since(LevelLogins)),
 		command(applyEndBackingKey, forgotten, since(LevelClusterStores)),
 	}...)
 }
@@ -273,6 +277,8 @@ func sizeOf(b Body) int {
 			n += 96 + len(b.Key.Materials[i].Blob) + len(b.Key.Materials[i].Public)
 		}
 		return n
+	case *CreateAliasedKey:
+		return sizeOf(&CreateKey{Key: b.Key}) + len(b.Alias)
 	case *CreateStoreKey:
 		return sizeOf(&CreateKey{Key: b.Key})
 	case *CreateClusterKey:

@@ -139,6 +139,10 @@ func (v *view) version(r Read) uint64 {
 		if l := v.accountLimits(r.Account); l != nil {
 			return l.Version
 		}
+	case DocLogin:
+		if l := v.login(r.Name); l != nil {
+			return l.Version
+		}
 	case DocGrant:
 		if g := v.grant(r.Name); g != nil {
 			return g.Version
