@@ -2,6 +2,7 @@
 //
 // A certificate is public, so having it shows nothing. Its proof is a signature of its key over the
 // user's ARN, in a PEM block that follows it. That block passes through every AWS SDK unchanged.
+// A certificate that names the user's ARN needs none: nobody else's client would present it.
 package clientcert
 
 import (
@@ -9,6 +10,7 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
@@ -17,6 +19,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 	"time"
 )
@@ -89,14 +92,50 @@ func Body(der []byte, key crypto.Signer, userARN string) (string, error) {
 	return string(body) + string(pem.EncodeToMemory(&pem.Block{Type: proofBlock, Bytes: proof})), err
 }
 
-// SelfSigned makes a client certificate for a key. It begins a day early, for clocks that lag.
-func SelfSigned(key crypto.Signer, name string, until time.Time) (der []byte, err error) {
-	template := &x509.Certificate{
+// template is a client certificate. It begins a day early, for clocks that lag.
+func template(name string, until time.Time) *x509.Certificate {
+	return &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: until,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		BasicConstraintsValid: true,
 	}
-	return x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+}
+
+// SelfSigned makes a client certificate for a key.
+func SelfSigned(key crypto.Signer, name string, until time.Time) (der []byte, err error) {
+	t := template(name, until)
+	return x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
+}
+
+// Issue signs a request for a user, and takes only its subject and key. The certificate will be pinned,
+// so its issuer is made for it alone, and the issuer's key is dropped.
+func Issue(request *x509.CertificateRequest, userARN string, until time.Time) (der, issuerDER []byte, err error) {
+	var key crypto.Signer
+	if request.PublicKeyAlgorithm == x509.RSA { // an appliance with RSA may know nothing else
+		key, err = rsa.GenerateKey(rand.Reader, minRSABits)
+	} else {
+		key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	issuer := template("Trent client issuer "+rand.Text()[:8], until)
+	issuer.IsCA, issuer.MaxPathLenZero, issuer.KeyUsage = true, true, x509.KeyUsageCertSign
+	if issuerDER, err = x509.CreateCertificate(rand.Reader, issuer, issuer, key.Public(), key); err != nil {
+		return nil, nil, err
+	}
+	if issuer, err = x509.ParseCertificate(issuerDER); err != nil {
+		return nil, nil, err
+	}
+	t := template("", until)
+	t.RawSubject, t.URIs = request.RawSubject, []*url.URL{{Scheme: "arn", Opaque: strings.TrimPrefix(userARN, "arn:")}}
+	der, err = x509.CreateCertificate(rand.Reader, t, issuer, request.PublicKey, key)
+	return der, issuerDER, err
+}
+
+// IssuedTo reports whether a user's ARN is the only URI among a certificate's alternative names.
+func IssuedTo(cert *x509.Certificate, userARN string) bool {
+	return len(cert.URIs) == 1 && cert.URIs[0].String() == userARN
 }
 
 // Fingerprint is the SHA-256 of a certificate, as OpenSSL prints it.

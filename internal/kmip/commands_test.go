@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -88,6 +89,38 @@ func TestEnrolAndRenew(t *testing.T) {
 	l.trent("user/kmip/twin", "", "kmip", "enrol", "twin", "--keyring", enrol.Alias("nas"), "--certificate", certificate, "--key", private)
 	l.connect(twin, 4).want("Locate", "ok UID=$1")
 	l.connect(third, 4).want("Locate", "ok UID=$1")
+}
+
+// TestSigningRequest: an appliance that keeps its key works without an operator, and no other user can claim
+// its certificate.
+func TestSigningRequest(t *testing.T) {
+	l := newLab(t)
+	l.environment(l.api.Credentials.AccessKeyID, string(l.api.Credentials.SecretAccessKey))
+	dir, own := t.TempDir(), t.TempDir()
+	certificate, key := pair(dir)
+	request := filepath.Join(own, "request")
+	openssl := func(args ...string) {
+		t.Helper()
+		if out, err := exec.CommandContext(t.Context(), "openssl", args...).CombinedOutput(); err != nil { //nolint:gosec // the test's own
+			t.Fatalf("openssl %q: %v\n%s", args, err, out)
+		}
+	}
+	makeRequest := []string{"req", "-new", "-nodes", "-subj", "/O=Example/CN=vcenter", "-keyout", filepath.Join(own, "key"), "-out", request}
+	openssl(append(makeRequest, "-newkey", "rsa:1024")...)
+	l.trent("error: .*neither RSA of 2048", "", "kmip", "enrol", "vcenter", "--request", request, "--dir", dir)
+	l.trent("error: .*no signing request", "", "kmip", "enrol", "vcenter", "--request", l.caFile, "--dir", dir)
+	openssl(append(makeRequest, "-newkey", "rsa:2048", "-newhdr")...)
+	l.trent(`client-issuer.pem\s+private key  its own\s+error.`, "", "kmip", "enrol", "vcenter", "--request", request, "--dir", dir)
+	openssl("verify", "-purpose", "sslclient", "-CAfile", filepath.Join(dir, enrol.IssuerFile), certificate)
+	l.must(os.Rename(filepath.Join(own, "key"), key))
+	l.connect(dir, 4).want(createAES, created)
+
+	l.trent("approve-certificate", "", "kmip", "enrol", "other", "--certificate", certificate)
+	openssl(append(makeRequest, "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-outform", "DER")...)
+	next := t.TempDir()
+	l.trent("retire vcenter", "", "kmip", "renew", "vcenter", "--request", request, "--dir", next)
+	l.must(os.Rename(filepath.Join(own, "key"), filepath.Join(next, enrol.KeyFile)))
+	l.connect(next, 4).want("Locate", "ok UID=$1")
 }
 
 // TestMove brings objects from PyKMIP's server, and from there to another keyring.

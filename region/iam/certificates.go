@@ -76,7 +76,7 @@ func (in *UploadCertificateInput) read(s Service, c *region.Call) (*fsm.Identity
 	if err := clientcert.Check(cert, proof, s.IdentityARN(u), c.Now); err != nil {
 		return nil, nil, certificateError("InvalidCertificate", http.StatusBadRequest, "The certificate is invalid: "+err.Error()+".")
 	}
-	return u, CertificateOf(u, cert, proof != nil, c.Now), nil
+	return u, CertificateOf(u, cert, proof != nil || clientcert.IssuedTo(cert, s.IdentityARN(u)), c.Now), nil
 }
 
 // CertificateOf makes a user's credential of a certificate. The id is the same at every upload.

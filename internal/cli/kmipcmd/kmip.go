@@ -4,6 +4,7 @@ package kmipcmd
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -44,11 +45,12 @@ func withPort(address string) string {
 
 // pinning is what enrol and renew share: a certificate is made or taken, pinned and described.
 type pinning struct {
-	certificate, key, dir, server, caFile string
-	days                                  int
+	certificate, key, requestFile, dir, server, caFile string
+	days                                               int
 
 	api       *iamclient.Client
 	identity  *enrol.Identity // nil until it is made
+	request   *x509.CertificateRequest
 	authority []byte
 }
 
@@ -56,6 +58,7 @@ func (p *pinning) flags(cmd *cobra.Command, dir string) {
 	f := cmd.Flags()
 	f.StringVar(&p.certificate, "certificate", "", "file with the client's own certificate (default: make one)")
 	f.StringVar(&p.key, "key", "", "file with that certificate's key, which only signs the proof; without it an operator must approve")
+	f.StringVar(&p.requestFile, "request", "", "file with the client's certificate signing request, which is signed")
 	f.StringVar(&p.dir, "dir", "", "folder for a new certificate, its key and the client's settings (default "+dir+")")
 	f.IntVar(&p.days, "days", enrol.DefaultDays, "how long a new certificate is valid")
 	f.StringVar(&p.server, "server", "", "address of the KMIP listener (default: the host of the API, port 5696)")
@@ -75,6 +78,8 @@ func (p *pinning) prepare(name, dir string) (err error) {
 	case err != nil:
 	case p.days < 1 || p.days > 36500:
 		err = errors.New("--days is 1 to 36500")
+	case p.certificate != "" && p.requestFile != "":
+		err = errors.New("give --certificate or --request, not both")
 	case p.certificate != "":
 		p.identity, err = enrol.ReadIdentity(p.certificate, p.key)
 	case p.key != "":
@@ -82,6 +87,8 @@ func (p *pinning) prepare(name, dir string) (err error) {
 	default:
 		if err = cmp.Or(durable.Absent(filepath.Join(p.dir, enrol.KeyFile)), durable.Absent(filepath.Join(p.dir, enrol.CertificateFile))); err != nil {
 			err = fmt.Errorf("%w; choose another --dir, or give those files with --certificate and --key", err)
+		} else if p.requestFile != "" {
+			p.request, err = enrol.ReadRequest(p.requestFile)
 		}
 	}
 	if err == nil && p.caFile != "" {
@@ -94,7 +101,13 @@ func (p *pinning) prepare(name, dir string) (err error) {
 }
 
 func (p *pinning) pin(ctx context.Context, c *enrol.Client, out io.Writer) (err error) {
-	if p.identity == nil {
+	switch {
+	case p.request != nil:
+		if p.identity, err = c.Sign(p.dir, p.request, p.days); err != nil {
+			return err
+		}
+		p.certificate = filepath.Join(p.dir, enrol.CertificateFile) + ", issued by " + filepath.Join(p.dir, enrol.IssuerFile)
+	case p.identity == nil:
 		if p.identity, err = enrol.MakeIdentity(p.dir, c.Name, p.days); err != nil {
 			return err
 		}
@@ -127,7 +140,7 @@ func enrolCommand() *cobra.Command {
 	var keyring string
 	cmd := &cobra.Command{
 		Use: "enrol NAME", Aliases: []string{"enroll"}, Short: "Make a client's user, keyring and certificate, and print its settings",
-		Example: "  trent kmip enrol nas\n  trent kmip enrol vcenter --certificate vcenter.pem", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent kmip enrol nas\n  trent kmip enrol vcenter --request vcenter.csr", Args: cli.Arguments(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := p.prepare(args[0], "kmip-"+args[0]); err != nil {
 				return err

@@ -30,6 +30,7 @@ const DefaultDays = 5 * 365
 const (
 	CertificateFile = "client.pem"
 	KeyFile         = "client.key"
+	IssuerFile      = "client-issuer.pem"
 	AuthorityFile   = "ca.pem"
 	PyKMIPFile      = "pykmip.conf"
 )
@@ -58,7 +59,7 @@ func ReadIdentity(certificateFile, keyFile string) (*Identity, error) {
 	}
 	id := &Identity{}
 	if id.Certificate, err = x509.ParseCertificate(der); err != nil {
-		return nil, fmt.Errorf("%s has no certificate in PEM or DER (a signing request has to be signed first, by any authority): %w", certificateFile, err)
+		return nil, fmt.Errorf("%s has no certificate in PEM or DER (give a signing request with --request): %w", certificateFile, err)
 	}
 	if err := clientcert.Check(id.Certificate, nil, "", time.Now()); err != nil {
 		return nil, fmt.Errorf("%s: %w", certificateFile, err)
@@ -71,7 +72,7 @@ func ReadIdentity(certificateFile, keyFile string) (*Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	pair, err := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), key)
+	pair, err := tls.X509KeyPair(certificatePEM(der), key)
 	if err != nil {
 		return nil, fmt.Errorf("%s is not the certificate's key in PEM, without a password: %w", keyFile, err)
 	}
@@ -103,11 +104,60 @@ func MakeIdentity(dir, name string, days int) (*Identity, error) {
 	if err := durable.Create(filepath.Join(dir, KeyFile), durable.Bytes(text)); err != nil {
 		return nil, err
 	}
-	if err := durable.Create(filepath.Join(dir, CertificateFile), durable.Bytes(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))); err != nil {
+	if err := durable.Create(filepath.Join(dir, CertificateFile), durable.Bytes(certificatePEM(der))); err != nil {
 		return nil, err
 	}
 	cert, err := x509.ParseCertificate(der)
 	return &Identity{cert, key}, err
+}
+
+// ReadRequest reads a certificate signing request in PEM or DER.
+func ReadRequest(file string) (*x509.CertificateRequest, error) {
+	der, err := os.ReadFile(filepath.Clean(file))
+	if err != nil {
+		return nil, err
+	}
+	if text, err := textfile.Decode(der); err == nil {
+		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+			if der = block.Bytes; strings.HasSuffix(block.Type, "CERTIFICATE REQUEST") { // some begin with NEW
+				break
+			}
+		}
+	}
+	request, err := x509.ParseCertificateRequest(der)
+	if err != nil {
+		return nil, fmt.Errorf("%s has no signing request in PEM or DER (give a certificate with --certificate)", file)
+	}
+	if err = clientcert.Check(&x509.Certificate{PublicKey: request.PublicKey}, nil, "", time.Time{}); err == nil {
+		err = request.CheckSignature()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return request, nil
+}
+
+// Sign writes the client's certificate for a request, and that of its issuer, into a folder.
+func (c *Client) Sign(dir string, request *x509.CertificateRequest, days int) (*Identity, error) {
+	der, issuer, err := clientcert.Issue(request, c.ARN, time.Now().AddDate(0, 0, days))
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	if err := durable.Create(filepath.Join(dir, CertificateFile), durable.Bytes(certificatePEM(der))); err != nil {
+		return nil, err
+	}
+	if err := durable.WriteFile(filepath.Join(dir, IssuerFile), certificatePEM(issuer)); err != nil {
+		return nil, err
+	}
+	cert, err := x509.ParseCertificate(der)
+	return &Identity{Certificate: cert}, err
+}
+
+func certificatePEM(der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
 // WriteSettings writes the server's authority, unless it is nil, and PyKMIP's settings next to an identity.
