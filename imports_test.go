@@ -75,7 +75,7 @@ var order = []struct {
 	{"internal/pipeline", []string{"internal/fair", "internal/usage", "api/audit", "api/facts", "api/throttle", "region", "cluster", "fsm"}, "the steps of a request know no protocol"},
 	{"internal/secrets", []string{"internal/pipeline", "api/audit", "region", "fsm"}, "secrets are the same in every protocol"},
 	{"internal/access", []string{"api/audit", "api/facts", "api/iam", "api/sts", "internal/operator", "region", "fsm"}, "an analysis reads the state, and knows no server"},
-	{"internal/inventory", []string{"internal/access", "internal/operator", "region"}, "writing a report needs no command line"},
+	{"internal/inventory", []string{"internal/access", "internal/iamclient", "internal/operator", "region"}, "writing a report needs no command line"},
 	{"api", []string{"internal/rpccbor", "internal/fair", "internal/access", "internal/secrets", "internal/usage", "internal/authn", "internal/pipeline", "internal/operator", "region", "cluster", "fsm", "hsm"}, "the edge stands on the region"},
 	{"internal/vault", []string{"internal/pipeline", "internal/secrets", "api", "region", "fsm"}, "a protocol knows no node"},
 	{"internal/vault/enrol", []string{"internal/vault", "internal/iamclient", "cmd/trent/exit", "region/iam"}, "enrolment is a client of IAM and KMS"},

@@ -1,4 +1,4 @@
-// Package iamfile exports an account's identities to a JSON file without credentials, and imports
+// Package iamfile exports an account's identities to a JSON file without secrets, and imports
 // such a file. An import adds and replaces; it removes nothing.
 package iamfile
 
@@ -19,7 +19,7 @@ import (
 	"github.com/trentkms/trent/internal/iamclient"
 )
 
-// identityFile is what trent iam export writes and import reads: an account's identities without credentials.
+// identityFile is what trent iam export writes and import reads: an account's identities without secrets.
 type identityFile struct {
 	// Account is the account that the file comes from; import puts the account of its credentials in the place of it in ARNs
 	// of policies and in the trust policies of roles.
@@ -30,6 +30,10 @@ type identityFile struct {
 	Groups    []fileIdentity `json:"groups,omitempty"`
 	Roles     []fileIdentity `json:"roles,omitempty"`
 	Users     []fileIdentity `json:"users,omitempty"`
+	// Credentials are client certificates and tokens. An import names them, so that their clients are enrolled again.
+	Credentials []iamclient.Credential `json:"credentials,omitempty"`
+	// Omissions say what the caller was not allowed to export.
+	Omissions []string `json:"omissions,omitempty"`
 }
 
 type filePolicy struct {
@@ -90,6 +94,11 @@ func Export(ctx context.Context, c *iamclient.Client, out io.Writer) error {
 	}
 	for i := range providers {
 		f.Providers = append(f.Providers, fileOfProvider(&providers[i]))
+	}
+	if f.Credentials, err = c.UserCredentials(ctx); iamclient.IsCode(err, "AccessDenied") {
+		f.Omissions = []string{"client certificates and tokens: " + err.Error()}
+	} else if err != nil {
+		return err
 	}
 	e := json.NewEncoder(out)
 	e.SetIndent("", "  ")
@@ -166,6 +175,9 @@ func Import(ctx context.Context, c *iamclient.Client, text []byte, out io.Writer
 				return fmt.Errorf("%s %s: %w", strings.ToLower(list.kind), list.all[i].Name, err)
 			}
 		}
+	}
+	for _, left := range f.Credentials {
+		m.say("not imported: %q of the user %q; enrol its client again, unless the user has it still", left.Kind+" "+left.ID, left.User)
 	}
 	return nil
 }

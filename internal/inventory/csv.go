@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/trentkms/trent/internal/iamclient"
 )
 
 // column is a property of keys as text. users says that its text is not Trent's own.
@@ -74,7 +76,7 @@ func tagList(k *Key) string {
 	return strings.Join(pairs, " | ")
 }
 
-// CSV writes a row for each key, HSM and certificate. The latter two use the columns that suit them.
+// CSV writes a row for each key, HSM, certificate and token. All but keys use the columns that suit them.
 func (r *Report) CSV(w io.Writer) error {
 	var err error
 	row := func(kind string, cell func(*column) string) {
@@ -97,7 +99,15 @@ func (r *Report) CSV(w io.Writer) error {
 	for _, c := range r.Certificates {
 		add("certificate", &Key{Description: c.name(), Expires: c.Expires})
 	}
+	for i := range r.Credentials {
+		c := &r.Credentials[i]
+		add("client "+c.Kind, &Key{Description: credentialName(c), State: c.Status, Created: c.Created, Expires: c.Expires})
+	}
 	return err
+}
+
+func credentialName(c *iamclient.Credential) string {
+	return strings.TrimSpace("user " + c.User + ": " + c.ID + " " + c.Subject)
 }
 
 func (h *HSM) name() string {

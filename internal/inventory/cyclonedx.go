@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/trentkms/trent/internal/iamclient"
 )
 
 // The parts of CycloneDX 1.6 that the inventory uses: https://cyclonedx.org/docs/1.6/json/
@@ -92,6 +94,18 @@ func (r *Report) CycloneDX(w io.Writer) error {
 		all = append(all, component{Type: cryptoAsset, Ref: "certificate/" + strconv.Itoa(i), Name: c.name(), Crypto: &crypto{
 			AssetType: "certificate", Certificate: map[string]any{"notValidAfter": c.Expires, "certificateFormat": "X.509"},
 		}})
+	}
+	for i := range r.Credentials {
+		c := &r.Credentials[i]
+		asset := &crypto{AssetType: "related-crypto-material", Material: &material{Type: "token", ID: c.ID, Created: c.Created, Expires: c.Expires}}
+		if c.Kind == iamclient.KindCertificate {
+			asset = &crypto{AssetType: "certificate", Certificate: map[string]any{
+				"subjectName": c.Subject, "notValidAfter": c.Expires, "certificateFormat": "X.509",
+			}}
+		}
+		all = append(all, component{
+			Type: cryptoAsset, Ref: c.Kind + "/" + c.ID, Name: credentialName(c), Crypto: asset, Properties: []property{{"trent:state", c.Status}},
+		})
 	}
 	omissions := []property{}
 	for _, o := range r.Omissions() {

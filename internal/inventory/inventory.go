@@ -1,5 +1,5 @@
-// Package inventory writes an account's keys, and a region's HSMs and certificates, as CSV, JSON or a
-// CycloneDX cryptographic bill of materials. Every format says what it leaves out.
+// Package inventory writes an account's keys and client credentials, and a region's HSMs and certificates, as CSV,
+// JSON or a CycloneDX cryptographic bill of materials. Every format says what it leaves out.
 package inventory
 
 import (
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/internal/access"
+	"github.com/trentkms/trent/internal/iamclient"
 	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/region"
 )
@@ -22,8 +23,11 @@ type Report struct {
 	Keys         []Key         `json:"keys"`
 	HSMs         []HSM         `json:"hsms,omitempty"`
 	Certificates []Certificate `json:"certificates,omitempty"`
+	// Credentials are the users' client certificates and tokens.
+	Credentials []iamclient.Credential `json:"credentials,omitempty"`
 
 	silent []string
+	denied error // of the credentials
 }
 
 // Key is a KMS key. What the caller may not see is empty, and Hidden names the permissions for it.
@@ -166,6 +170,14 @@ func (r *Report) AddNodes(all *operator.AllFacts, asked *operator.Status) {
 	r.silent = slices.Sorted(maps.Keys(all.Silent))
 }
 
+// AddCredentials adds the result of [iamclient.Client.UserCredentials]. A refusal becomes an omission.
+func (r *Report) AddCredentials(all []iamclient.Credential, err error) error {
+	if r.Credentials = all; iamclient.IsCode(err, "AccessDenied") {
+		r.denied, err = err, nil
+	}
+	return err
+}
+
 // Omissions says what the report leaves out.
 func (r *Report) Omissions() (all []string) {
 	lacking, unknown := map[string]int{}, 0
@@ -183,6 +195,9 @@ func (r *Report) Omissions() (all []string) {
 	}
 	if unknown > 0 {
 		all = append(all, fmt.Sprintf("outside access, for %d of the keys: their policies or grants are too large", unknown))
+	}
+	if r.denied != nil {
+		all = append(all, "client certificates and tokens: "+r.denied.Error())
 	}
 	if len(r.silent) > 0 {
 		all = append(all, "the HSMs and listeners of nodes that did not answer: "+strings.Join(r.silent, ", "))

@@ -2,6 +2,7 @@ package accesscmd
 
 import (
 	"context"
+	"crypto/ed25519"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -20,6 +21,7 @@ import (
 	"github.com/trentkms/trent/internal/access"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/cli/operatorcmd"
+	"github.com/trentkms/trent/internal/clientcert"
 	"github.com/trentkms/trent/internal/iamclient"
 )
 
@@ -353,7 +355,19 @@ func TestInventory(t *testing.T) {
 	l.run(0, "inventory --format json", `"lastUse"`, `"secrets": 1`, `"unusedSince"`, `"quantumVulnerable": true`)
 	l.run(0, "inventory --format cyclonedx --nodes", `"AES-256-GCM"`, `"device"`)
 	l.run(2, "inventory --format xml")
+	l.user("nas", allow("kms:Decrypt"))
+	_, key, err := ed25519.GenerateKey(nil)
+	l.check(err)
+	der, err := clientcert.SelfSigned(key, "=nas", time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC))
+	l.check(err)
+	body, err := clientcert.Body(der, nil, "")
+	l.check(err)
+	l.check(l.root.IAM(t.Context(), "UploadSigningCertificate", map[string][]string{"UserName": {"nas"}, "CertificateBody": {body}}, nil))
+	l.check(l.root.IAM(t.Context(), "CreateServiceSpecificCredential", map[string][]string{"UserName": {"nas"}, "ServiceName": {"vault"}}, nil))
+	l.run(0, "inventory", `client certificate,,,"user nas: `, `=nas",,Inactive,`, "2099-01-01T00:00:00Z", `client token,,,"user nas: ACCA`, "!trent.")
+	l.run(0, "inventory --format cyclonedx", `"type": "token"`, `"subjectName": "CN=`)
 	l.user("ann", allow("kms:ListKeys"), allow("kms:ListAliases"))
 	l.ID, l.Secret = l.accessKey("ann")
-	l.run(1, "inventory", "alias/orders", "Left out: what needs kms:DescribeKey, for 3 of the keys", "!=orders", "!team", "!Public")
+	l.run(1, "inventory", "alias/orders", "Left out: what needs kms:DescribeKey, for 3 of the keys", "Left out: client certificates",
+		"!=orders", "!team", "!Public")
 }

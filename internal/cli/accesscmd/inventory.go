@@ -14,6 +14,7 @@ import (
 	"github.com/trentkms/trent/internal/access"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/iamclient"
 	"github.com/trentkms/trent/internal/inventory"
 	"github.com/trentkms/trent/internal/operator"
 )
@@ -24,7 +25,7 @@ func InventoryCommand() *cobra.Command {
 	var nodes bool
 	var node admin.Flags
 	cmd := &cobra.Command{
-		Use: "inventory", Short: "Write every key of the account as CSV, JSON or a CycloneDX bill of materials",
+		Use: "inventory", Short: "Write the account's keys and client credentials as CSV, JSON or a CycloneDX bill of materials",
 		Args:    cli.Arguments(cobra.NoArgs),
 		Example: "  trent inventory > keys.csv\n  trent inventory --format cyclonedx --nodes > cbom.json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -54,6 +55,13 @@ func InventoryCommand() *cobra.Command {
 				}
 				return page.Page
 			})
+			if err != nil {
+				return err
+			}
+			c, err := iamclient.FromEnvironment()
+			if err == nil {
+				err = r.AddCredentials(c.UserCredentials(cmd.Context()))
+			}
 			if err != nil {
 				return err
 			}
