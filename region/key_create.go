@@ -29,6 +29,16 @@ type CreateKeyInput struct {
 
 	// replica says that the key is a replica that another region's ReplicateKey asks for.
 	replica bool `wire:"-"`
+	// alias and settings: see WithAlias.
+	alias    string `wire:"-"`
+	settings []Tag  `wire:"-"`
+}
+
+// WithAlias makes the key and its alias one change, which needs kms:CreateAlias on the alias. settings are tags
+// that the protocol chooses, not the caller, and need no permission. The key cannot be in a custom key store.
+func (in *CreateKeyInput) WithAlias(alias string, settings ...Tag) *CreateKeyInput {
+	in.alias, in.settings = alias, settings
+	return in
 }
 
 // spec is the key spec asked for, under either of its names.
@@ -90,6 +100,9 @@ func (in *CreateKeyInput) Resolve(r *Resolver) error {
 	if in.MultiRegion && !in.replica {
 		r.ownRole(multiRegionService)
 	}
+	if in.alias != "" {
+		r.Call.Targets = append(r.Call.Targets, Target{Permission: "CreateAlias", Account: me, ARN: r.Service.AliasARN(me, in.alias), Alias: true})
+	}
 	if len(in.Tags) == 0 {
 		return nil
 	}
@@ -145,6 +158,11 @@ func (s *Service) CreateKey(ctx context.Context, c *Call, in *CreateKeyInput) (*
 	}
 	if k.Store != "" {
 		return s.proposeKey(ctx, c, in, k, &fsm.CreateStoreKey{Key: *k})
+	}
+	if in.alias != "" {
+		c.Note("aliasName", in.alias)
+		k.Tags = sortedTags(slices.Concat(in.Tags, in.settings))
+		return s.proposeKey(ctx, c, in, k, &fsm.CreateAliasedKey{Key: *k, Alias: in.alias})
 	}
 	return s.proposeKey(ctx, c, in, k, &fsm.CreateKey{Key: *k})
 }

@@ -196,6 +196,8 @@ func (t *history) add(r *record) {
 		if id, err := hex.DecodeString(r.Response.KeyMaterialID); err == nil {
 			t.Materials = slices.DeleteFunc(t.Materials, func(m fsm.MaterialRef) bool { return m.Key == ref && string(m.ID) == string(id) })
 		}
+	case slices.Contains([]string{"Login", "AssumeRoleWithWebIdentity", "RenewToken", "RevokeToken"}, r.EventName):
+		return // a restore ends all logins
 	case r.byOperator():
 		t.federation(r.EventName, details.Region)
 		c := Change{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: operatorAgent, Request: r.Details}

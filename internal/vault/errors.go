@@ -8,6 +8,7 @@ import (
 	"github.com/trentkms/trent/internal/pipeline"
 	"github.com/trentkms/trent/internal/secrets"
 	"github.com/trentkms/trent/region/fault"
+	"github.com/trentkms/trent/region/iamfault"
 )
 
 // errAbsent is the cause of a 404 for what is no secret, errUnsupported that of a 405.
@@ -26,6 +27,15 @@ func absent(what string) error {
 
 // outcomeOf gives a fault Vault's status. Audit records and metrics keep the names of KMS.
 func outcomeOf(err error) pipeline.Outcome {
+	if e, ok := errors.AsType[*iamfault.Error](err); ok {
+		o := pipeline.Outcome{Status: http.StatusBadRequest, Code: e.Name, AuditCode: e.Name, Message: e.Message, Err: err}
+		if e.Name == "AccessDenied" {
+			o.Status = http.StatusForbidden
+		} else if e.Name == "IDPCommunicationError" || !e.SenderFault() {
+			o.Status = http.StatusServiceUnavailable
+		}
+		return o
+	}
 	f := fault.From(err)
 	o := pipeline.OutcomeOf(f)
 	switch {

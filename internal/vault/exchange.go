@@ -32,6 +32,8 @@ type exchange struct {
 	r    *pipeline.Request
 
 	token   string
+	login   *fsm.Login  // of the token, nil if it is a user's own
+	given   credentials // of a request that logs in
 	route   route
 	params  params
 	plan    plan
@@ -53,6 +55,8 @@ type route struct {
 	prepare func(x *exchange) (plan, error)
 	// mount, name and option are the variable parts of the path.
 	mount, name, option string
+	// login says that the request brings credentials instead of a token.
+	login bool
 }
 
 // plan says how a request is performed.
@@ -83,8 +87,11 @@ func (x *exchange) Read(r *pipeline.Request) error {
 // Decode implements pipeline.Protocol.
 func (x *exchange) Decode(_ context.Context, r *pipeline.Request) (_ pipeline.Operation, err error) {
 	if x.http != nil {
-		x.route = routeOf(x.http)
-		x.token, err = tokenOf(x.http.Header)
+		if x.route = routeOf(x.http); x.route.login {
+			err = x.decodeLogin()
+		} else {
+			x.token, err = tokenOf(x.http.Header)
+		}
 	}
 	x.call(x.route.event)
 	return x, err
@@ -111,8 +118,16 @@ func tokenOf(h http.Header) (string, error) {
 }
 
 // Authenticate implements pipeline.Protocol.
-func (x *exchange) Authenticate(_ context.Context, r *pipeline.Request) (*region.Caller, error) {
-	return x.srv.API.Authenticator().Holder(&r.Call, fsm.CredentialToken, sha256.Sum256([]byte(x.token)))
+func (x *exchange) Authenticate(ctx context.Context, r *pipeline.Request) (caller *region.Caller, err error) {
+	if x.route.login {
+		return x.authenticateLogin(ctx)
+	}
+	authn, digest := x.srv.API.Authenticator(), sha256.Sum256([]byte(x.token))
+	if strings.HasPrefix(x.token, loginPrefix) {
+		caller, x.login, err = authn.Login(&r.Call, digest)
+		return caller, err
+	}
+	return authn.Holder(&r.Call, fsm.CredentialToken, digest)
 }
 
 // Throttle implements pipeline.Metered.

@@ -13,6 +13,7 @@ import (
 func FuzzRequest(f *testing.F) {
 	f.Add("transit/datakey/plaintext/a.b", `{"bits":"256","context":"YQ==","versions":[1,"2"],"derived":"true"}`)
 	f.Add("secret/data/a/b", `{"ciphertext":"vault:v1:VFJWAQABYWI="}`)
+	f.Add("auth/111122223333-jwt/login", `{"role":"a","jwt":"a.b.c","increment":"2d"}`)
 	f.Add("sys/mounts/a/tune", `[`)
 	f.Fuzz(func(t *testing.T, path, body string) {
 		r := routeOf(&http.Request{Method: http.MethodPut, URL: &url.URL{Path: Prefix + path}})
@@ -28,7 +29,7 @@ func FuzzRequest(f *testing.F) {
 			return
 		}
 		bits, _ := p.number("bits")
-		_ = p.numbers("versions")
+		_, _ = p.numbers("versions"), p.duration("increment")
 		if echo := appendJSON(nil, object{path: []any{p.text("ciphertext"), p.bytes("context"), p.flag("derived"), bits, p.err() == nil}}); !json.Valid(echo) {
 			t.Errorf("the answer %q is no JSON", echo)
 		}

@@ -189,6 +189,22 @@ func (p *params) natural(name, text string) int64 {
 	return n
 }
 
+// duration takes seconds, or a text such as "90m" or "2d". It is 0 if the parameter is absent.
+func (p *params) duration(name string) time.Duration {
+	text := cmp.Or(string(bytes.Trim(p.raw(name), `"`)), "0")
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		return time.Duration(min(p.natural(name, days), 36600)) * 24 * time.Hour
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		d, err = time.ParseDuration(text + "s")
+	}
+	if err != nil || d < 0 {
+		p.fail(invalid("%s is no duration", name))
+	}
+	return d
+}
+
 // numbers takes a list of numbers or strings, or one string with commas. It returns each once, in order.
 func (p *params) numbers(name string) (all []int64) {
 	for text := range strings.FieldsFuncSeq(string(p.raw(name)), func(r rune) bool { return strings.ContainsRune("[], \t\r\n\"", r) }) {

@@ -5,8 +5,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/pem"
-	"errors"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -170,48 +168,28 @@ func createKey(x *exchange) (plan, error) {
 		}
 		return p, nil
 	}
-	x.needAlias(alias)
-	return plan{parts: true, do: func(ctx context.Context, _ any) (any, error) { return nil, x.makeKey(ctx, alias, kind, derived) }}, nil
+	return x.makeKey(alias, kind, derived), nil
 }
 
-// needAlias asks for the right to a name before a key is made for it.
-func (x *exchange) needAlias(alias string) {
-	r := x.srv.Service.NewResolver(&x.r.Call, "CreateAlias", false, false)
-	r.Alias(alias)
+// makeKey plans a key and its alias as one change. If another request is faster, the pipeline decides again.
+func (x *exchange) makeKey(alias string, kind keyType, derived bool) plan {
+	in := &region.CreateKeyInput{
+		Description: "Transit key " + x.route.name, Origin: shape.OriginAWSKMS, KeySpec: shape.Some(kind.spec), KeyUsage: shape.Some(kind.usage),
+	}
+	var settings []region.Tag
+	if derived {
+		settings = tag("", derivedTag).Tags
+	}
+	return x.kms("CreateKey", in.WithAlias(alias, settings...), nil)
 }
 
-// makeKey makes a key and its alias, unless another request is faster.
-func (x *exchange) makeKey(ctx context.Context, alias string, kind keyType, derived bool) error {
-	caller := x.r.Call.Caller
-	_, err, _ := x.srv.creating.Do(caller.PrincipalID+alias, func() (any, error) {
-		st, err := x.srv.Service.View(ctx)
-		if err != nil || st.Alias(caller.Account, alias) != nil {
-			return nil, err
-		}
-		var id string
-		err = x.step(ctx, "CreateKey", &region.CreateKeyInput{
-			Description: "Transit key " + x.route.name, Origin: shape.OriginAWSKMS, KeySpec: shape.Some(kind.spec), KeyUsage: shape.Some(kind.usage),
-		}, func(out any) (any, error) {
-			id = out.(*region.CreateKeyOutput).KeyMetadata.KeyID
-			return nil, nil
-		})
-		if err != nil {
-			return nil, err
-		}
-		err = x.step(ctx, "CreateAlias", &region.CreateAliasInput{AliasName: alias, TargetKeyID: id}, nil)
-		switch {
-		case err == nil && derived:
-			return nil, x.step(ctx, "TagResource", tag(id, derivedTag), nil)
-		case err != nil && outcomeOf(err).Status < http.StatusInternalServerError:
-			// The key has certainly not got the name. It stays if the caller may not delete it.
-			_ = x.step(ctx, "ScheduleKeyDeletion", &region.ScheduleKeyDeletionInput{KeyID: id, PendingWindowInDays: 7}, nil)
-		}
-		if errors.Is(err, fault.AlreadyExistsException) {
-			return nil, nil
-		}
-		return nil, err
-	})
-	return err
+// ensureKey is the part of an encryption that makes its key.
+func ensureKey(x *exchange) (plan, error) {
+	alias, k, err := x.find()
+	if err != nil || k != nil {
+		return plan{parts: true}, err
+	}
+	return x.makeKey(alias, symmetric, false), nil
 }
 
 func rotateKey(x *exchange) (plan, error) {
@@ -257,20 +235,19 @@ func deleteKey(x *exchange) (plan, error) {
 	}
 	schedule := route{event: "ScheduleKeyDeletion", prepare: func(part *exchange) (plan, error) {
 		p := part.kms("ScheduleKeyDeletion", &region.ScheduleKeyDeletionInput{KeyID: k.ID, PendingWindowInDays: 30}, nil)
-		st := part.r.Call.State
-		if now := st.Key(k.Account, k.ID); now != nil && !tagged(now, deletionTag) {
-			p.check = invalid("deletion is not allowed for this key")
-		}
-		// A keyring can have any alias, and Vault's answer has no place for the number of its secrets.
-		if n, has := region.SecretCount(st, k).Get(); has {
-			p.check = invalid("the key is a keyring, and deleting it would erase its secrets (%d): use KMS's ScheduleKeyDeletion", n)
+		if st := part.r.Call.State; st.Key(k.Account, k.ID) != nil {
+			p.check = checkDeletion(st, st.Key(k.Account, k.ID))
 		}
 		return p, nil
 	}}
 	free := route{event: "DeleteAlias", name: x.route.name, prepare: func(part *exchange) (plan, error) {
 		p := part.kms("DeleteAlias", &region.DeleteAliasInput{AliasName: alias}, nil)
-		if _, now, _ := part.find(); now != nil && now.ID != k.ID {
-			p.check = fault.New(fault.ConflictException, "the name belongs to another key by now")
+		switch _, now, _ := part.find(); {
+		case now == nil:
+		case now.ID != k.ID || !now.Ending():
+			p.check = fault.New(fault.ConflictException, "the name belongs to another key by now, or its deletion was cancelled")
+		default:
+			p.check = checkDeletion(part.r.Call.State, now)
 		}
 		return p, nil
 	}}
@@ -283,4 +260,18 @@ func deleteKey(x *exchange) (plan, error) {
 		}
 		return nil, err
 	}}, nil
+}
+
+func checkDeletion(st *fsm.State, k *fsm.Key) error {
+	// A keyring can have any alias, and Vault's answer has no place for the number of its secrets.
+	if n, has := region.SecretCount(st, k).Get(); has {
+		return invalid("the key is a keyring, and deleting it would erase its secrets (%d): use KMS's ScheduleKeyDeletion", n)
+	}
+	switch {
+	case tagged(k, deletionTag):
+		return nil
+	case k.Ending():
+		return invalid("deletion is not allowed for this key; KMS has scheduled it, and KMS's DeleteAlias frees the name")
+	}
+	return invalid("deletion is not allowed for this key")
 }

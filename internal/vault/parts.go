@@ -34,14 +34,6 @@ func (x *exchange) kms(operation string, in region.Input, answer func(out any) (
 	return p
 }
 
-// step performs an operation of KMS as a part.
-func (x *exchange) step(ctx context.Context, operation string, in region.Input, answer func(out any) (any, error)) error {
-	_, err := x.part(ctx, route{event: operation, prepare: func(p *exchange) (plan, error) {
-		return p.kms(operation, in, answer), nil
-	}}, nil)
-	return err
-}
-
 const (
 	maxBatch = 1000
 	// maxShared bounds the parameters beside a batch, which are read again for each item.

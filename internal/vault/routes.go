@@ -37,7 +37,7 @@ func routeOf(r *http.Request) route {
 	switch verb := verbOf(r); {
 	case !ok:
 	case mount == "auth":
-		found = tokenRoutes[verb+" "+rest]
+		found = authRoute(verb, rest)
 	case mount == "sys":
 		found = mountRoute(verb, rest)
 	case mount == TransitMount:
@@ -56,7 +56,7 @@ func routeOf(r *http.Request) route {
 func unsupported(x *exchange) (plan, error) {
 	x.r.OmitRecord()
 	return plan{}, fault.Wrap(fault.UnsupportedOperationException, errUnsupported, // the path may hold a token
-		"unsupported operation: Trent serves transit, KV version 2 and the paths of one's own token, and has no logins")
+		"unsupported operation: Trent serves transit, KV version 2, logins by AppRole, Kubernetes and JWT, and the paths of one's own token")
 }
 
 // namePattern is Vault's for the names of keys. It has no slash, and aliases have no dot.

@@ -1,6 +1,6 @@
 // Package vault serves the parts of Vault's API that hold and use keys, as a protocol of the pipeline.
-// It has no identities, policies or keys of its own: a token is a credential of an IAM user, a KV mount
-// is a keyring, and a transit key is a KMS key with an alias.
+// It has no identities, policies or keys of its own: a token is a credential of an IAM user or a login of
+// a user or role, a KV mount is a keyring, and a transit key is a KMS key with an alias.
 //
 // The package guarantees:
 //   - 404 says only that a secret, version or key does not exist: no refusal or outage does;
@@ -12,8 +12,6 @@ import (
 	"net/http"
 	"strconv"
 	"time"
-
-	"golang.org/x/sync/singleflight"
 
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/region"
@@ -30,9 +28,6 @@ type Server struct {
 	// Ready reports whether the node should get requests.
 	Ready   func(*http.Request) bool
 	Version string
-
-	// creating keeps requests that find a name free at the same time from making a key each.
-	creating singleflight.Group
 }
 
 // ServeHTTP implements http.Handler.

@@ -106,7 +106,7 @@ func (x *exchange) binding() binding {
 
 // upsert encrypts, and first makes the key if its name is free.
 func upsert(x *exchange) (plan, error) {
-	alias, k, err := x.find()
+	_, k, err := x.find()
 	if err != nil {
 		return plan{}, err
 	}
@@ -126,9 +126,8 @@ func upsert(x *exchange) (plan, error) {
 		x.params.number("key_version")
 		p.do = func(ctx context.Context, _ any) (any, error) { return x.part(ctx, item, values) }
 	}
-	x.needAlias(alias)
 	return plan{parts: true, do: func(ctx context.Context, _ any) (any, error) {
-		if err := x.makeKey(ctx, alias, keyTypes[""], false); err != nil {
+		if _, err := x.part(ctx, route{event: "CreateKey", name: x.route.name, prepare: ensureKey}, nil); err != nil {
 			return nil, err
 		}
 		return p.do(ctx, nil)

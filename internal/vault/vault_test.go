@@ -27,6 +27,7 @@ import (
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/cli/vaultcmd"
 	"github.com/trentkms/trent/internal/iamclient"
+	"github.com/trentkms/trent/internal/iamfile"
 	"github.com/trentkms/trent/internal/node/nodetest"
 	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/internal/vault/enrol"
@@ -38,10 +39,11 @@ type lab struct {
 	root *iamclient.Client
 }
 
-func newLab(t *testing.T) *lab {
+func newLab(t *testing.T, more ...config.Listener) *lab {
 	t.Helper()
 	f := nodetest.Config(t)
 	f.Listeners = append(f.Listeners, config.Listener{Name: "vault", Serves: config.ServesVault, Address: "127.0.0.1:0", PlainHTTP: true})
+	f.Listeners = append(f.Listeners, more...)
 	s := &clitest.Served{Served: nodetest.Serve(t, f)}
 	s.Commands = append(s.Commands, vaultcmd.Command)
 	return &lab{s, testutil.Must(iamclient.At(s.URL, f.Region, clitest.Credentials(s.ID, s.Secret, ""), ""))(t)}
@@ -177,12 +179,18 @@ func TestRefusals(t *testing.T) {
 	writer, before := l.enrol(enrol.Client{User: "writer", Keys: []string{"app-*"}, Write: true}), keys()
 	writer.want(`PUT transit/keys/foreign => 403`)
 	var wg sync.WaitGroup
-	for range 8 {
-		wg.Go(func() { l.client(writer.token).want(`PUT transit/encrypt/app-2 {"plaintext":""} => 200`) })
+	for _, token := range slices.Repeat([]string{writer.token, admin.token}, 4) {
+		wg.Go(func() { l.client(token).want(`PUT transit/encrypt/app-2 {"plaintext":""} => 200`) })
 	}
 	if wg.Wait(); keys() != before+1 {
 		t.Errorf("%d keys were made, want 1", keys()-before)
 	}
+
+	// A key that somebody else has scheduled for deletion keeps its name.
+	pending := testutil.Must(l.KMS().DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: new("alias/app-1")}))(t).KeyMetadata.KeyId
+	testutil.Must(l.KMS().ScheduleKeyDeletion(t.Context(), &kms.ScheduleKeyDeletionInput{KeyId: pending}))(t)
+	writer.want(`DELETE transit/keys/app-1 => 400 deletion is not allowed`)
+	writer.want(`GET transit/keys/app-1 => 200`)
 
 	deny := `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"kms:Encrypt","Resource":"*",
 		"Condition":{"StringEquals":{"kms:EncryptionContext:vault:context":"YQ=="}}}}`
@@ -247,12 +255,26 @@ func TestCommands(t *testing.T) {
 	first := run(`revoke db (\w+)\nexport VAULT_ADDR='https://h'\nexport VAULT_TOKEN='(.+)'\n$`, "enrol", "db", "--kv", "db", "--address", "https://h")
 	second := run(`VAULT_TOKEN='(.+)'`, "enrol", "db", "--days", "2")
 	run(first[1]+` +20\S+ +never`, "tokens", "db")
+	if out := new(strings.Builder); iamfile.Export(t.Context(), l.root, out) != nil || !strings.Contains(out.String(), first[1]) {
+		t.Errorf("Export writes %s, want the token's ID", out)
+	} else if file := []byte(out.String()); iamfile.Import(t.Context(), l.root, file, out) != nil || !strings.Contains(out.String(), "not imported") {
+		t.Errorf("Import prints %s, want it to name the tokens", out.String()[len(file):])
+	}
 	run("is revoked", "revoke", "db", first[1])
 	l.client(first[2]).want(`GET db/data/1 => 403`)
 	l.client(second[1]).want(`GET db/data/1 => 404`)
 	run("error: NoSuchEntity", "revoke", "db", first[1])
 	run("error: NoSuchEntity", "enrol", "nobody")
 	run(`error: "sys" cannot be`, "enrol", "db", "--kv", "sys")
+
+	l.client("").login("approle", appRole("db", run(`ROLE_ID='db'.*SECRET_ID='(.+)'`, "enrol", "db", "--approle")[1]))
+	role := []string{"enrol", "api", "--kv", "db", "--issuer", issuer, "--subject"}
+	run("error: .*no provider", append(role, "a")...)
+	l.provider(l.root, issuer)
+	run("VAULT_AUTH_MOUNT='111122223333-jwt'", append(role, "a")...)
+	run("error: .*has the mount jwt", append(role, "a", "--mount", "other")...)
+	run("VAULT_ROLE='api'", append(role, "system:serviceaccount:prod:*")...)
+	l.client("").login("jwt", withJWT("api", jwt(t))).want(`GET db/data/1 => 404`)
 }
 
 func TestHvac(t *testing.T) {
@@ -261,9 +283,11 @@ func TestHvac(t *testing.T) {
 	if exec.CommandContext(t.Context(), python, "-c", "import hvac").Run() != nil {
 		t.Skip("hvac is not installed; .ci/tools installs it")
 	}
-	c := newLab(t).admin()
+	l := newLab(t)
+	l.role(l.root)
+	c := l.admin()
 	cmd := exec.CommandContext(t.Context(), python, "testdata/client.py", c.address)
-	cmd.Env = []string{"VAULT_TOKEN=" + c.token}
+	cmd.Env = []string{"VAULT_TOKEN=" + c.token, "JWT=" + jwt(t)}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("client.py: %v\n%s", err, out)
 	}

@@ -67,14 +67,8 @@ const (
 // AssumeRoleWithWebIdentity makes a session of a role for the bearer of a token.
 func (s Service) AssumeRoleWithWebIdentity(ctx context.Context, c *region.Call, in *AssumeRoleWithWebIdentityInput) (*AssumeRoleWithWebIdentityOutput, error) {
 	w := c.Caller.Web
-	session := &region.Session{Name: in.RoleSessionName, SourceIdentity: w.SourceIdentity, Transitive: w.Transitive, Federation: &region.Federation{
-		Account: w.Provider.Account, URL: w.Provider.URL, ID: w.Provider.ID, Subject: w.Subject, Audience: strings.Join(w.Audience, " "),
-	}}
-	if err := checkBearer(w); err != nil {
-		return nil, err
-	}
-	var err error
-	if session.Tags, err = iamTags(w.Tags); err != nil {
+	session, err := WebSession(w, in.RoleSessionName)
+	if err != nil {
 		return nil, err
 	}
 	out, err := s.assume(ctx, c, session, in.PolicyARNs, in.Policy, in.DurationSeconds, 0)
@@ -85,6 +79,20 @@ func (s Service) AssumeRoleWithWebIdentity(ctx context.Context, c *region.Call, 
 		Credentials: out.Credentials, Subject: w.Subject, AssumedRoleUser: out.AssumedRoleUser, PackedPolicySize: out.PackedPolicySize,
 		Provider: w.ProviderARN, Audience: session.Federation.Audience, SourceIdentity: out.SourceIdentity,
 	}, nil
+}
+
+// WebSession is what a provider's token says about the session that it begins.
+func WebSession(w *region.WebIdentity, name string) (*region.Session, error) {
+	if err := checkBearer(w); err != nil {
+		return nil, err
+	}
+	tags, err := iamTags(w.Tags)
+	if err != nil {
+		return nil, err
+	}
+	return &region.Session{Name: name, SourceIdentity: w.SourceIdentity, Tags: tags, Transitive: w.Transitive, Federation: &region.Federation{
+		Account: w.Provider.Account, URL: w.Provider.URL, ID: w.Provider.ID, Subject: w.Subject, Audience: strings.Join(w.Audience, " "),
+	}}, nil
 }
 
 // checkBearer applies the rules of AssumeRole's parameters to what a token says about the session.

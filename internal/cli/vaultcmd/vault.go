@@ -42,33 +42,56 @@ func command(use string, arguments int, short, example string, do func(context.C
 func enrolCommand() *cobra.Command {
 	var (
 		client  enrol.Client
+		login   enrol.Login
 		address string
+		appRole bool
 	)
-	cmd := command("enrol USER", 1, "Make a client's user, policy, keyrings and token, and print its settings",
-		"trent vault enrol mariadb --kv db --address https://kms.example.internal:8200",
+	cmd := command("enrol NAME", 1, "Make a client's user or role, policy and keyrings, and print its settings",
+		"trent vault enrol mariadb --kv db --address https://kms.example.internal:8200\n"+
+			"  trent vault enrol api --transit orders --issuer https://kubernetes.example --subject system:serviceaccount:prod:api",
 		func(ctx context.Context, c *iamclient.Client, args []string, out io.Writer) error {
 			client.User = args[0]
-			token, err := client.Enrol(ctx, c)
-			if err != nil {
-				return err
+			text, settings := "", [][2]string{{"VAULT_ADDR", address}, {"VAULT_CACERT", os.Getenv("AWS_CA_BUNDLE")}}
+			if login.Issuer+login.Mount != "" || login.Subjects != nil {
+				mount, err := client.EnrolRole(ctx, c, login)
+				if err != nil {
+					return err
+				}
+				text = "# The client logs in with its JWT and this role, at auth/" + mount + "/login.\n"
+				settings = append(settings, [2]string{"VAULT_AUTH_MOUNT", mount}, [2]string{"VAULT_ROLE", client.User})
+			} else {
+				token, err := client.Enrol(ctx, c)
+				if err != nil {
+					return err
+				}
+				text = "# The secret is shown only now. To revoke it: trent vault revoke " + client.User + " " + token.ID + "\n"
+				if appRole {
+					settings = append(settings, [2]string{"VAULT_ROLE_ID", client.User}, [2]string{"VAULT_SECRET_ID", token.Secret})
+				} else {
+					settings = append(settings, [2]string{"VAULT_TOKEN", token.Secret})
+				}
 			}
-			text := "# The token is shown only now. To revoke it: trent vault revoke " + client.User + " " + token.ID + "\n"
-			for _, v := range [][2]string{{"VAULT_ADDR", address}, {"VAULT_CACERT", os.Getenv("AWS_CA_BUNDLE")}, {"VAULT_TOKEN", token.Secret}} {
+			for _, v := range settings {
 				if v[1] != "" {
 					text += fmt.Sprintf("export %s=%s\n", v[0], clientenv.ShellQuote(v[1]))
 				}
 			}
-			_, err = io.WriteString(out, text)
+			_, err := io.WriteString(out, text)
 			return err
 		})
-	cmd.Long = cmd.Short + ".\nWith --kv or --transit it replaces the user's inline policy \"" + enrol.PolicyName +
+	cmd.Long = cmd.Short + ".\nWith --kv or --transit it replaces the inline policy \"" + enrol.PolicyName +
 		"\". Without them it only adds a token\nto a user who exists. Earlier tokens stay valid."
 	f := cmd.Flags()
 	f.StringArrayVar(&client.Mounts, "kv", nil, "a KV mount that the client may read, made if it is missing; can be repeated")
 	f.StringArrayVar(&client.Keys, "transit", nil, "a transit key that the client may use, with * for any text; can be repeated")
 	f.BoolVar(&client.Write, "write", false, "also allow storing and deleting secrets, and creating, rotating and deleting keys")
 	f.IntVar(&client.Days, "days", 0, "days until the token expires; 0 for never")
-	f.StringVar(&address, "address", "", "URL of the vault listener, to be printed with the token")
+	f.StringVar(&address, "address", "", "URL of the vault listener, to be printed with the settings")
+	f.BoolVar(&appRole, "approle", false, "print the token as the role ID and secret ID of an AppRole login")
+	f.StringVar(&login.Issuer, "issuer", "", "make a role for Kubernetes or JWT logins with tokens of this OpenID Connect provider")
+	f.StringArrayVar(&login.Subjects, "subject", nil, "with --issuer: a subject that may log in, with * for any text; can be repeated")
+	f.StringVar(&login.Mount, "mount", "", "with --issuer: name of the provider's login mount, if it has none (default jwt)")
+	cmd.MarkFlagsMutuallyExclusive("approle", "issuer")
 	return cmd
 }
 

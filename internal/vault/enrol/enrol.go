@@ -1,5 +1,5 @@
-// Package enrol gives a client of Vault's API what it needs: a user, its policy, keyrings and a token. It is
-// a client of IAM and KMS, so it can do only what its caller may.
+// Package enrol gives a client of Vault's API what it needs: a user with a token or a role, its policy and
+// keyrings. It is a client of IAM and KMS, so it can do only what its caller may.
 package enrol
 
 import (
@@ -22,6 +22,7 @@ const PolicyName = "vault"
 
 // Client says what a client is called and may do.
 type Client struct {
+	// User is the name of the user, or of the role.
 	User string
 	// Mounts are those of KV. Keys are names of transit keys, in which * stands for any text.
 	Mounts, Keys []string
@@ -86,9 +87,14 @@ func (e *Client) allow(ctx context.Context, c *iamclient.Client) error {
 	if err != nil {
 		return err
 	}
-	parts := strings.Split(user.ARN, ":")
+	return e.putPolicy(ctx, c, "User", user.ARN)
+}
+
+// putPolicy makes the keyrings, and replaces the policy of a user or role.
+func (e *Client) putPolicy(ctx context.Context, c *iamclient.Client, kind, identity string) error {
+	parts := strings.Split(identity, ":")
 	if len(parts) < 6 {
-		return fmt.Errorf("the user has the ARN %q", user.ARN)
+		return fmt.Errorf("the client has the ARN %q", identity)
 	}
 	partition, account := parts[1], parts[4]
 	statements := e.transitStatements("arn:" + partition + ":kms:" + c.Region + ":" + account + ":")
@@ -106,7 +112,7 @@ func (e *Client) allow(ctx context.Context, c *iamclient.Client) error {
 		}
 		statements = append(statements, allow(actions, rings, nil))
 	}
-	return c.IAM(ctx, "PutUserPolicy", url.Values{"UserName": {e.User}, "PolicyName": {PolicyName}, "PolicyDocument": {document(statements...)}}, nil)
+	return c.IAM(ctx, "Put"+kind+"Policy", url.Values{kind + "Name": {e.User}, "PolicyName": {PolicyName}, "PolicyDocument": {document(statements...)}}, nil)
 }
 
 func allow(actions string, resources any, condition members) members {
@@ -142,8 +148,6 @@ func (e *Client) transitStatements(prefix string) []members {
 		allow(use+" kms:RotateKeyOnDemand kms:TagResource kms:UntagResource kms:ScheduleKeyDeletion kms:DeleteAlias", prefix+"key/*", named),
 		allow("kms:GenerateRandom kms:CreateKey kms:ListAliases", "*", nil),
 		allow("kms:CreateAlias kms:DeleteAlias", arns, nil),
-		// A new key has no alias yet. A token can give one only to the key that its request has made.
-		allow("kms:CreateAlias", prefix+"key/*", members{"Null": members{"kms:ResourceAliases": "true"}}),
 	}
 }
 

@@ -1,4 +1,5 @@
-"""Uses KV and transit with hvac, at the address in its argument, with VAULT_TOKEN."""
+"""Uses KV, transit and logins with hvac, at the address in its argument, with VAULT_TOKEN and JWT."""
+import os
 import sys
 
 import hvac
@@ -27,5 +28,17 @@ assert sealed.startswith("vault:v2:")
 assert transit.decrypt_data("py", sealed)["data"]["plaintext"] == "aGk="
 transit.update_key_configuration("py", deletion_allowed=True)
 transit.delete_key("py")
+
+for login in (
+    lambda c: c.auth.approle.login("admin", client.token),
+    lambda c: c.auth.kubernetes.login("api", os.environ["JWT"]),
+    lambda c: c.auth.jwt.jwt_login("api", os.environ["JWT"], path="kubernetes"),
+):
+    other = hvac.Client(url=sys.argv[1], token="")
+    other.token = token = login(other)["auth"]["client_token"]
+    other.secrets.kv.v2.create_or_update_secret("py/b", {"key": "one"})
+    assert other.auth.token.renew_self(increment="2h")["auth"]["lease_duration"] == 7200
+    other.logout(revoke_token=True)
+    assert not hvac.Client(url=sys.argv[1], token=token).is_authenticated()
 
 client.logout(revoke_token=True)
