@@ -1,7 +1,11 @@
 package fsm
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
+	"slices"
+	"sort"
 	"strings"
 )
 
@@ -55,7 +59,7 @@ type Login struct {
 	Version uint64 `cbor:"30,keyasint"`
 }
 
-// PutLogin adds a login, and removes the account's expired ones.
+// PutLogin adds a login, and removes some of the account's expired ones.
 type PutLogin struct {
 	Login Login `cbor:"1,keyasint"`
 }
@@ -79,10 +83,36 @@ func (DeleteLogin) Kind() Kind { return KindDeleteLogin }
 const (
 	tableLogins = "logins"
 	loginHash   = 64
+	// loginsSwept is how many expired logins a new one removes at most.
+	loginsSwept = 16
 )
 
 func (l *Login) primary() []byte   { return name1(nil, l.Hash) }
-func (l *Login) byAccount() []byte { return name2(nil, l.Account, l.Hash) }
+func (l *Login) byAccount() []byte { return l.byExpiry(l.ofAccount()) }
+func (l *Login) byHolder() []byte  { return l.byExpiry(l.ofHolder()) }
+func (l *Login) ofAccount() []byte { return name2(nil, l.Account, "") }
+
+// ofHolder is a hash, since a subject can be long and hold any byte.
+func (l *Login) ofHolder() []byte {
+	sum := sha256.Sum256(name3(l.ofAccount(), l.Principal, l.Origin, l.Subject))
+	return sum[:]
+}
+
+func (l *Login) byExpiry(prefix []byte) []byte {
+	return name1(binary.BigEndian.AppendUint64(prefix, uint64(l.Expires)), l.Hash) //nolint:gosec // checked
+}
+
+// countLogins counts the keys of an index that begin with prefix, without visiting them.
+func (v *view) countLogins(index string, prefix []byte) int {
+	tree := v.tables.indexes[schema().place(tableLogins, index)]
+	rank := func(bound string) int {
+		return sort.Search(tree.Len(), func(i int) bool {
+			key, _, _ := tree.GetAt(i)
+			return key >= bound
+		})
+	}
+	return rank(string(prefix)+"\xff") - rank(string(prefix)) // no time begins with 0xff
+}
 
 // ClaimsSize is the size of what the provider's token has brought.
 func (l *Login) ClaimsSize() int {
@@ -120,28 +150,27 @@ func applyPutLogin(t *tx, c *PutLogin) outcome {
 	case t.login(l.Hash) != nil:
 		return conflict("the token is taken")
 	}
-	var (
-		live, own int
-		soonest   *Login
-	)
-	for old := range from[Login](&t.view, tableLogins, indexAccount, name2(nil, l.Account, "")) {
-		if old.Account != l.Account {
+	var ended []*Login
+	account, holder := l.ofAccount(), l.ofHolder()
+	for old := range from[Login](&t.view, tableLogins, indexAccount, account) {
+		if old.Account != l.Account || old.Expires > t.now || len(ended) == loginsSwept {
 			break
 		}
-		if old.Expires <= t.now {
-			t.remove(tableLogins, old)
-			continue
-		}
-		if live++; old.Principal == l.Principal && old.Origin == l.Origin && old.Subject == l.Subject {
-			if own++; soonest == nil || old.Expires < soonest.Expires {
-				soonest = old
+		ended = append(ended, old)
+	}
+	if t.countLogins(indexPrincipal, holder) >= MaxLoginsOfHolder {
+		for soonest := range from[Login](&t.view, tableLogins, indexPrincipal, holder) {
+			if !slices.Contains(ended, soonest) {
+				ended = append(ended, soonest)
 			}
+			break
 		}
 	}
-	if own >= MaxLoginsOfHolder {
-		t.remove(tableLogins, soonest)
-	} else if live >= MaxLogins {
+	if len(ended) == 0 && t.countLogins(indexAccount, account) >= MaxLogins {
 		return conflict(LoginsFull)
+	}
+	for _, old := range ended {
+		t.remove(tableLogins, old)
 	}
 	l.Account, l.Hash, l.Version = t.d.interner.string(l.Account), strings.Clone(l.Hash), t.index
 	t.put(tableLogins, &l)

@@ -31,6 +31,7 @@ func TestLogins(t *testing.T) {
 	if got := l.state().Login("one"); got.Expires != loginLimit || before == 0 || l.state().Version(read) != before {
 		t.Errorf("after a renewal, Login = %+v, want it to expire at its limit and keep the version %d", got, before)
 	}
+	checkStored(t, l.state())
 	throughSnapshot(t, 0, l, snapshotOf(t, l.state()))
 	restored, err := Reincarnate(l.state(), Reincarnation{ClusterID: "new", Server: raft.Server{ID: "node"}})
 	if err != nil || restored.Login("one") != nil {
@@ -44,7 +45,6 @@ func TestLogins(t *testing.T) {
 	}
 }
 
-// TestLoginBounds fills the table directly, since each PutLogin reads all of the account's rows.
 func TestLoginBounds(t *testing.T) {
 	t.Parallel()
 	d := newDraft(&interner{}, newRegion(t).state())
@@ -62,6 +62,14 @@ func TestLoginBounds(t *testing.T) {
 	got := applyPutLogin(next, newLogin("new", "0", loginLimit))
 	if c := next.changes; !got.ok() || len(c) != 2 || !c[0].remove || c[0].row.(*Login).Hash != strconv.Itoa(MaxLoginsOfHolder-1) {
 		t.Errorf("PutLogin of a full holder = %+v with %+v, want it to replace the holder's login that expires first", got, c)
+	}
+	next = &tx{view: d.view, d: d}
+	next.now = loginLimit
+	if got := applyPutLogin(next, newLogin("new", "9", loginLimit)); !got.ok() || len(next.changes) != loginsSwept+1 {
+		t.Errorf("PutLogin when all have expired = %+v with %d changes, want %d removed", got, len(next.changes), loginsSwept)
+	}
+	if own, other := d.view.countLogins(indexAccount, name2(nil, account1, "")), d.view.countLogins(indexAccount, name2(nil, account2, "")); own != MaxLogins || other != 0 {
+		t.Errorf("countLogins = %d and %d of another account, want %d and 0", own, other, MaxLogins)
 	}
 }
 

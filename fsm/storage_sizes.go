@@ -22,6 +22,7 @@ func (p *ManagedPolicy) owner() string { return p.Account }
 func (p *OIDCProvider) owner() string  { return p.Account }
 func (s *Secret) owner() string        { return s.Account }
 func (v *SecretVersion) owner() string { return v.Account }
+func (l *Login) owner() string         { return l.Account }
 
 // size includes the row of the key's last use, so that using a key adds nothing.
 func (k *Key) size() int {
@@ -103,6 +104,9 @@ func (s *Secret) size() int {
 }
 
 func (v *SecretVersion) size() int { return 256 + len(v.Ciphertext) }
+
+// A login counts, but no limit on storage refuses it: that would lock clients out. MaxLogins bounds them.
+func (l *Login) size() int { return 896 + len(l.Provider) + l.ClaimsSize() }
 
 // entrySize is what an entry of a list takes beside its texts.
 const entrySize = 40
