@@ -40,6 +40,9 @@ func (c *Client) UserCredentials(ctx context.Context) (all []Credential, err err
 		}
 		for _, name := range page.Names {
 			own, err := c.credentialsOf(ctx, name)
+			if IsCode(err, "InvalidAction") { // a release before 0.3.0, which has neither
+				return nil, nil
+			}
 			if err != nil && !IsCode(err, "NoSuchEntity") { // deleted meanwhile
 				return nil, err
 			}

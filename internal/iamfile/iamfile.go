@@ -32,7 +32,7 @@ type identityFile struct {
 	Users     []fileIdentity `json:"users,omitempty"`
 	// Credentials are client certificates and tokens. An import names them, so that their clients are enrolled again.
 	Credentials []iamclient.Credential `json:"credentials,omitempty"`
-	// Omissions say what the caller was not allowed to export.
+	// Omissions say what could not be exported, and why.
 	Omissions []string `json:"omissions,omitempty"`
 }
 
@@ -95,10 +95,11 @@ func Export(ctx context.Context, c *iamclient.Client, out io.Writer) error {
 	for i := range providers {
 		f.Providers = append(f.Providers, fileOfProvider(&providers[i]))
 	}
-	if f.Credentials, err = c.UserCredentials(ctx); iamclient.IsCode(err, "AccessDenied") {
-		f.Omissions = []string{"client certificates and tokens: " + err.Error()}
+	// An import needs no credentials, so the export does not fail for them: its caller may lack the permissions.
+	if f.Credentials, err = c.UserCredentials(ctx); ctx.Err() != nil {
+		return ctx.Err()
 	} else if err != nil {
-		return err
+		f.Omissions = []string{"client certificates and tokens: " + err.Error()}
 	}
 	e := json.NewEncoder(out)
 	e.SetIndent("", "  ")
