@@ -244,6 +244,7 @@ func TestGoClient(t *testing.T) {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	l := newLab(t, config.Listener{Name: "tls", Serves: config.ServesVault, Address: "127.0.0.1:0"})
+	nodetest.Wait(t, "the region has an authority", func() bool { return l.Node.Authorities() != "" })
 	secret, ca := l.admin().token, filepath.Join(dir, "ca.pem")
 	if err := os.WriteFile(ca, []byte(l.Node.Authorities()), 0o600); err != nil {
 		t.Fatal(err)

@@ -104,6 +104,14 @@ func (x *exchange) binding() binding {
 	return binding{x.params.bytes("context"), x.params.bytes("associated_data")}
 }
 
+func (x *exchange) plaintext() []byte {
+	b := x.params.bytes("plaintext")
+	if b == nil {
+		x.params.fail(invalid("missing plaintext to encrypt"))
+	}
+	return b
+}
+
 // upsert encrypts, and first makes the key if its name is free.
 func upsert(x *exchange) (plan, error) {
 	_, k, err := x.find()
@@ -122,7 +130,7 @@ func upsert(x *exchange) (plan, error) {
 	} else {
 		item, values := x.route, x.params.values
 		item.prepare = encrypt
-		_, _ = x.params.bytes("plaintext"), x.binding() // no key is made for a request that is malformed
+		_, _ = x.plaintext(), x.binding() // no key is made for a request that is malformed
 		x.params.number("key_version")
 		p.do = func(ctx context.Context, _ any) (any, error) { return x.part(ctx, item, values) }
 	}
@@ -140,10 +148,7 @@ func encrypt(x *exchange) (plan, error) {
 		return plan{}, err
 	}
 	x.params.raw("type") // only for a key that does not exist
-	plaintext, b := x.params.bytes("plaintext"), x.binding()
-	if plaintext == nil {
-		x.params.fail(invalid("missing plaintext to encrypt"))
-	}
+	plaintext, b := x.plaintext(), x.binding()
 	direct := plaintext
 	if !fitsKMS(plaintext) {
 		direct = x.keep(newDataKey())

@@ -25,6 +25,7 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/internal/cli/clitest"
+	"github.com/trentkms/trent/internal/cli/operatorcmd"
 	"github.com/trentkms/trent/internal/cli/vaultcmd"
 	"github.com/trentkms/trent/internal/iamclient"
 	"github.com/trentkms/trent/internal/iamfile"
@@ -44,8 +45,11 @@ func newLab(t *testing.T, more ...config.Listener) *lab {
 	f := nodetest.Config(t)
 	f.Listeners = append(f.Listeners, config.Listener{Name: "vault", Serves: config.ServesVault, Address: "127.0.0.1:0", PlainHTTP: true})
 	f.Listeners = append(f.Listeners, more...)
+	if err := f.Complete(f.DataDir); err != nil {
+		t.Fatal(err)
+	}
 	s := &clitest.Served{Served: nodetest.Serve(t, f)}
-	s.Commands = append(s.Commands, vaultcmd.Command)
+	s.Commands = append(s.Commands, vaultcmd.Command, operatorcmd.Command)
 	return &lab{s, testutil.Must(iamclient.At(s.URL, f.Region, clitest.Credentials(s.ID, s.Secret, ""), ""))(t)}
 }
 
@@ -178,6 +182,7 @@ func TestRefusals(t *testing.T) {
 	keys := func() int { return len(testutil.Must(l.KMS().ListKeys(t.Context(), &kms.ListKeysInput{}))(t).Keys) }
 	writer, before := l.enrol(enrol.Client{User: "writer", Keys: []string{"app-*"}, Write: true}), keys()
 	writer.want(`PUT transit/keys/foreign => 403`)
+	writer.want(`PUT transit/encrypt/app-3 {} => 400 missing plaintext`)
 	var wg sync.WaitGroup
 	for _, token := range slices.Repeat([]string{writer.token, admin.token}, 4) {
 		wg.Go(func() { l.client(token).want(`PUT transit/encrypt/app-2 {"plaintext":""} => 200`) })
@@ -259,6 +264,20 @@ func TestCommands(t *testing.T) {
 		t.Errorf("Export writes %s, want the token's ID", out)
 	} else if file := []byte(out.String()); iamfile.Import(t.Context(), l.root, file, out) != nil || !strings.Contains(out.String(), "not imported") {
 		t.Errorf("Import prints %s, want it to name the tokens", out.String()[len(file):])
+	}
+	var key struct {
+		ID     string `xml:"AccessKey>AccessKeyId"`
+		Secret string `xml:"AccessKey>SecretAccessKey"`
+	}
+	l.iam(l.root, "CreateUser", "UserName", "backup")
+	l.iam(l.root, "PutUserPolicy", "UserName", "backup", "PolicyName", "export", "PolicyDocument", `{"Version":"2012-10-17",
+		"Statement":{"Effect":"Allow","Action":["iam:GetAccountAuthorizationDetails","iam:ListOpenIDConnectProviders"],"Resource":"*"}}`)
+	if err := l.root.IAM(t.Context(), "CreateAccessKey", url.Values{"UserName": {"backup"}}, &key); err != nil {
+		t.Fatal(err)
+	}
+	backup, out := testutil.Must(iamclient.At(l.URL, l.File.Region, clitest.Credentials(key.ID, key.Secret, ""), ""))(t), new(strings.Builder)
+	if err := iamfile.Export(t.Context(), backup, out); err != nil || !strings.Contains(out.String(), `"omissions"`) {
+		t.Errorf("Export with the permissions that 0.2.0 needs: %v, %s; want a file with omissions", err, out)
 	}
 	run("is revoked", "revoke", "db", first[1])
 	l.client(first[2]).want(`GET db/data/1 => 403`)
