@@ -19,11 +19,15 @@ const (
 // MaxConsoleSessions is how many console sessions an account can have at one time.
 const MaxConsoleSessions = 1000
 
+// consoleShare bounds a principal's sessions to that many times those that are free. One principal gets four
+// fifths of the account's, so that the others can still sign in.
+const consoleShare = 4
+
 // ConsoleSession says that a console session has not been revoked. Listing the live sessions, not the
 // revoked ones, means that a full table can refuse a sign-in but never a sign-out.
 type ConsoleSession struct {
 	Account string `cbor:"1,keyasint"`
-	ID      string `cbor:"2,keyasint"`
+	ID      string `cbor:"2,keyasint"` // the principal's ID, a colon and a random text
 	Expires int64  `cbor:"3,keyasint"`
 }
 
@@ -73,11 +77,21 @@ func applyPutConsoleSession(t *tx, c *PutConsoleSession) outcome {
 	s := c.Session
 	all := slices.Collect(t.consoleSessions(s.Account))
 	expired := slices.DeleteFunc(slices.Clone(all), func(old *ConsoleSession) bool { return old.Expires > t.now })
+	free, own := MaxConsoleSessions-len(all)+len(expired), 0
+	if principal, _, named := strings.Cut(s.ID, ":"); named {
+		for _, other := range all {
+			if other.Expires > t.now && strings.HasPrefix(other.ID, s.ID[:len(principal)+1]) {
+				own++
+			}
+		}
+	}
 	switch {
 	case t.account(s.Account) == nil:
 		return conflict("no such account")
-	case len(all)-len(expired) >= MaxConsoleSessions:
+	case free <= 0:
 		return conflict("the account has too many console sessions")
+	case own >= consoleShare*free:
+		return conflict("the principal has too many console sessions")
 	}
 	for _, old := range expired {
 		t.remove(tableConsoleSessions, old)

@@ -33,3 +33,17 @@ func TestConsoleSessions(t *testing.T) {
 		t.Errorf("Reincarnate = %v, or it keeps a session; want none kept", err)
 	}
 }
+
+func TestConsoleSessionsAreShared(t *testing.T) {
+	t.Parallel()
+	l := newRegion(t)
+	session := func(id string) *PutConsoleSession {
+		return &PutConsoleSession{ConsoleSession{account1, id, 4_000_000_000_000}}
+	}
+	for i := range MaxConsoleSessions * 4 / 5 {
+		l.ok(session("loud:" + strconv.Itoa(i)))
+	}
+	l.refused(session("loud:more"), l.state().now, Conflict, "the principal has too many console sessions")
+	l.ok(session("louder:1"))
+	l.ok(session("lou:1"))
+}

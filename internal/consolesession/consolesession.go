@@ -50,7 +50,7 @@ func sessionFor(c *region.Call) *region.Session {
 	default:
 		return nil
 	}
-	s.Console = rand.Text()
+	s.Console = s.Principal + ":" + rand.Text()
 	return s
 }
 
