@@ -62,7 +62,10 @@ func has(gaps []audit.Gap, reason audit.GapReason) bool {
 	return slices.ContainsFunc(gaps, func(g audit.Gap) bool { return g.Reason == reason })
 }
 
-var errSilentNode = fault.Unavailable(errors.New("a node has not reported its counts"))
+var (
+	errSilentNode = fault.Unavailable(errors.New("a node has not reported its counts"))
+	errNoRoom     = fault.Unavailable(errors.New("the account has its share of the memory for answers"))
+)
 
 // The statistics are those that need no more than count, sum, minimum and maximum.
 var statistics = []string{"SampleCount", "Average", "Sum", "Minimum", "Maximum"}
@@ -104,7 +107,11 @@ func (in *listMetricsInput) admits(m metric) bool {
 		})
 }
 
-const metricsPerPage = 500
+const (
+	metricsPerPage = 500
+	keySteps       = 32 // to look at a key
+	pointBytes     = 32 // of a time and a value in an answer; maxDataPoints of them fit into one
+)
 
 func (g *Region) listMetrics(ctx context.Context, c *region.Call, in *listMetricsInput) (*listMetricsOutput, error) {
 	token, err := hex.DecodeString(in.NextToken.Value)
@@ -128,10 +135,11 @@ func (g *Region) listMetrics(ctx context.Context, c *region.Call, in *listMetric
 		}
 	}
 	for k := range c.State.Keys(c.Caller.Account, after) {
-		if expiryOf(k) == nil {
-			continue
+		expires := expiryOf(k) != nil
+		if expires {
+			add(expiryMetric(k.ID))
 		}
-		if add(expiryMetric(k.ID)); len(out.Metrics) >= metricsPerPage {
+		if expires && len(out.Metrics) >= metricsPerPage || !c.Work.Spend(keySteps) {
 			out.NextToken = shape.Opt[string]{Value: hex.EncodeToString([]byte(k.ID)), Set: true}
 			break
 		}
@@ -330,6 +338,9 @@ func (g *Region) getMetricData(ctx context.Context, c *region.Call, in *getDataI
 		if points = points[min(sent, len(points)):]; len(points) > room {
 			points, r.Status = points[:room], "PartialData"
 			out.NextToken = shape.Opt[string]{Value: fmt.Sprintf("%d/%d", i, sent+room), Set: true}
+		}
+		if !c.Work.Fits(len(points) * pointBytes) {
+			return nil, errNoRoom
 		}
 		for _, p := range points {
 			r.Times, r.Values = append(r.Times, p.at), append(r.Values, p.statistic(q.Stat.Stat))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/work"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -79,5 +81,27 @@ func TestGapsAndPages(t *testing.T) {
 	_, err := g.getMetricStatistics(t.Context(), c, &getStatisticsInput{Metric: m, Start: in.Start, End: in.End, Period: 60, Statistics: []string{"Sum"}})
 	if !errors.Is(err, errSilentNode) {
 		t.Errorf("GetMetricStatistics with a silent node = %v, want %v", err, errSilentNode)
+	}
+}
+
+// room is a node with so many bytes for an answer.
+type room struct {
+	work.Queue
+	bytes int
+}
+
+func (r room) Reserve(size int) bool { return size <= r.bytes }
+
+func TestPointsTakeMemory(t *testing.T) {
+	g := &Region{Operations: []string{"Decrypt"}, Usage: func(_ context.Context, q usage.Query) *usage.Report {
+		return &usage.Report{Points: slices.Repeat([]usage.Counts{{usage.Denied: 1}}, int(q.To.Sub(q.From)/q.Period))}
+	}}
+	query := dataQuery{ID: "a", Stat: &metricStat{Metric: callMetric("Decrypt"), Period: 60, Stat: "Sum"}}
+	in := &getDataInput{Queries: slices.Repeat([]dataQuery{query}, 100), Start: noon.Add(-day), End: noon}
+	for bytes, want := range map[int]error{work.Bytes: nil, 1 << 20: errNoRoom} {
+		c := &region.Call{Now: noon, Caller: &region.Caller{}, Work: new(work.NewQueued(t.Context(), room{bytes: bytes}))}
+		if _, err := g.getMetricData(t.Context(), c, in); !errors.Is(err, want) {
+			t.Errorf("GetMetricData(a full page) with room for %d bytes = %v, want %v", bytes, err, want)
+		}
 	}
 }

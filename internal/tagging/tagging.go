@@ -138,9 +138,13 @@ func (name resources) get(_ context.Context, c *region.Call, in *getResourcesInp
 			out.Token = encodeToken(after)
 			break
 		}
-		m := mapping{ARN: name(k)}
+		m, size := mapping{ARN: name(k)}, 0
 		for _, t := range k.Tags {
-			m.Tags = append(m.Tags, tag{t.Key, t.Value})
+			m.Tags, size = append(m.Tags, tag{t.Key, t.Value}), size+len(t.Key)+len(t.Value)+len(`{"Key":"","Value":""},`)
+		}
+		if !c.Work.Fits(size+len(m.ARN)) && len(out.Mappings) > 0 {
+			out.Token = encodeToken(after)
+			break
 		}
 		out.Mappings, after = append(out.Mappings, m), k.ID
 	}

@@ -3,7 +3,7 @@ package iam
 import (
 	"errors"
 
-	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/iamfault"
 	"github.com/trentkms/trent/region/policy"
@@ -13,12 +13,16 @@ import (
 const levelPolicyIDs = 14
 
 // checkPolicy validates the new policy of an identity or session.
-func checkPolicy(st *fsm.State, document string, kind policy.Kind) (*policy.Policy, error) {
+func checkPolicy(c *region.Call, document string, kind policy.Kind) (*policy.Policy, error) {
+	if err := c.Work.Prepare(policy.StoredCost(document)); err != nil {
+		return nil, err
+	}
+	defer c.Work.Yield() // the HSM or another region may be asked next
 	doc, err := policy.Parse(document, kind)
 	if err != nil {
 		return nil, identityPolicyFault(err)
 	}
-	if doc.ID() != "" && kind != policy.TrustPolicy && st.FeatureLevel() < levelPolicyIDs {
+	if doc.ID() != "" && kind != policy.TrustPolicy && c.State.FeatureLevel() < levelPolicyIDs {
 		return nil, iamfault.MalformedPolicyDocument("This policy can have an Id once all nodes are upgraded. Remove it.")
 	}
 	return doc, nil

@@ -43,7 +43,7 @@ func PutInlinePolicy[N Named[N]](s Service, ctx context.Context, c *region.Call,
 	if k := region.IdentityKinds[i.Type]; size > k.InlineLimit || bytes > maxDocuments {
 		return nil, iamfault.LimitExceeded("Maximum policy size of %d bytes exceeded for %s %s", k.InlineLimit, k.Resource, i.Name)
 	}
-	if _, err := checkPolicy(c.State, in.PolicyDocument, policy.IdentityPolicy); err != nil {
+	if _, err := checkPolicy(c, in.PolicyDocument, policy.IdentityPolicy); err != nil {
 		return nil, err
 	}
 	return s.changeIdentity(ctx, c, i, func(n *fsm.Identity) { n.Inline = next })

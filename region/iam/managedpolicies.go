@@ -206,7 +206,7 @@ func checkVersion(c *region.Call, document string) error {
 	if err := checkDocumentSize(document, managedLimit, "PolicySize"); err != nil {
 		return err
 	}
-	_, err := checkPolicy(c.State, document, policy.Boundary)
+	_, err := checkPolicy(c, document, policy.Boundary)
 	return err
 }
 

@@ -142,7 +142,7 @@ func (s Service) trust(c *region.Call, i *fsm.Identity, document string) error {
 	if err := checkDocumentSize(document, trustPolicyLimit, "ACLSizePerRole"); err != nil {
 		return err
 	}
-	doc, err := checkPolicy(c.State, document, policy.TrustPolicy)
+	doc, err := checkPolicy(c, document, policy.TrustPolicy)
 	if err != nil {
 		return err
 	}

@@ -279,7 +279,7 @@ func (s Service) assume(ctx context.Context, c *region.Call, session *region.Ses
 // sessionPolicies checks the session policies of a request. Managed ones are the role's account's, or built in.
 func (s Service) sessionPolicies(c *region.Call, session *region.Session, role *fsm.Identity, arns []PolicyDescriptor, doc shape.Opt[string]) error {
 	if doc.Set {
-		if _, err := checkPolicy(c.State, doc.Value, policy.SessionPolicy); err != nil {
+		if _, err := checkPolicy(c, doc.Value, policy.SessionPolicy); err != nil {
 			return err
 		}
 		session.Policies = []string{doc.Value}
