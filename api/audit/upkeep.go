@@ -186,7 +186,7 @@ func (l *Log) makeIndex(name string, pause func() error) error {
 	defer f.Close()
 	x := newIndexer()
 	if f.isZstd() || f.packed == nil && l.cfg.Zstd {
-		x.blockSize = frameSize // less cannot be read
+		x.blockSize = ownFrameSize() // less cannot be read
 	}
 	if err := x.read(f, f.size, pause); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (l *Log) compress(name string, pause func() error) error {
 		return err
 	}
 	if l.cfg.Zstd {
-		err = packZstd(io.NewOffsetWriter(to, 0), f, f.size, pause)
+		err = packZstd(io.NewOffsetWriter(to, 0), f, f.size, ownFrameSize(), pause)
 	} else {
 		err = pack(io.NewOffsetWriter(to, 0), io.NewSectionReader(f, 0, f.size), pause)
 	}

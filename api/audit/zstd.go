@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"runtime/debug"
 	"sync"
 	"weak"
 
@@ -24,6 +25,19 @@ const zstdSuffix = ".zst"
 // fifth more.
 const frameSize = 64 << 20
 
+// frameSizeFor is the text in the frames that a process writes, given its memory limit. A compression and
+// a search together hold three frames, which may take an eighth of it.
+func frameSizeFor(memory int64) int64 {
+	size := int64(frameSize)
+	for size > frameSize/8 && 3*size > memory/8 {
+		size /= 2
+	}
+	return size
+}
+
+// ownFrameSize is frameSizeFor this process.
+func ownFrameSize() int64 { return frameSizeFor(debug.SetMemoryLimit(-1)) }
+
 // Numbers and sizes of the seek table.
 const (
 	skippableMagic = 0x184d2a5e
@@ -36,11 +50,11 @@ const (
 // four times as long, and finds repeats among tens of thousands of keys.
 const denseRecord = 130
 
-// packZstd writes a compressed copy of src. pause is called between its parts.
-func packZstd(to io.Writer, src io.ReaderAt, size int64, pause func() error) error {
+// packZstd writes a compressed copy of src, in frames of step bytes. pause is called between its parts.
+func packZstd(to io.Writer, src io.ReaderAt, size, step int64, pause func() error) error {
 	var table []byte
-	for at := int64(0); at < size; at += frameSize {
-		text := io.NewSectionReader(src, at, min(frameSize, size-at))
+	for at := int64(0); at < size; at += step {
+		text := io.NewSectionReader(src, at, min(step, size-at))
 		frame, records, err := encodeFrame(text, zstd.SpeedDefault, pause)
 		if err == nil && len(frame) > records*denseRecord {
 			frame, _, err = encodeFrame(text, zstd.SpeedBetterCompression, pause)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -56,11 +57,31 @@ func TestZstdSegments(t *testing.T) {
 	}
 }
 
+func TestSmallNodesWriteSmallFrames(t *testing.T) {
+	for memory, want := range map[int64]int64{math.MaxInt64: 64 << 20, 1536 << 20: 64 << 20, 768 << 20: 32 << 20, 700 << 20: 16 << 20, 1: 8 << 20} {
+		if got := frameSizeFor(memory); got != want {
+			t.Errorf("frameSizeFor(%d) = %d, want %d", memory, got, want)
+		}
+	}
+	text := strings.Repeat("a line of text\n", 300)
+	var packed bytes.Buffer
+	if err := packZstd(&packed, strings.NewReader(text), int64(len(text)), 1024, noPause); err != nil {
+		t.Fatal(err)
+	}
+	s, err := newSegmentFile(bytes.NewReader(packed.Bytes()), noPause, "f.zst", int64(packed.Len()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(io.NewSectionReader(s, 0, s.size)); err != nil || string(got) != text || len(s.packed) != 5 {
+		t.Errorf("reading a segment = %d bytes in %d frames, %v; want its %d bytes in 5", len(got), len(s.packed), err, len(text))
+	}
+}
+
 // FuzzZstdSegment: whatever a file holds, it is read as the text that was compressed, or is an error that names it.
 func FuzzZstdSegment(f *testing.F) {
 	text := strings.Repeat("a line of text\n", 20)
 	var good bytes.Buffer
-	if err := packZstd(&good, strings.NewReader(text), int64(len(text)), noPause); err != nil {
+	if err := packZstd(&good, strings.NewReader(text), int64(len(text)), frameSize, noPause); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(good.Bytes())

@@ -145,7 +145,8 @@ func TestNoisyNeighbour(t *testing.T) {
 
 // open starts the nodes, with log as their audit block, and prepares the quiet account.
 func (n *neighbours) open(log string) (calls []call) {
-	n.under = []string{"prlimit", fmt.Sprint("--data=", nodeMemory)}
+	// The threads' stacks count as data, used or not. With small ones the limit is more like a cgroup's.
+	n.under = []string{"prlimit", fmt.Sprint("--data=", nodeMemory), fmt.Sprint("--stack=", 1<<20)}
 	n.shape = func(p *process) string {
 		p.ops, n.answered[p] = free(n.t), map[string]int{}
 		text := strings.Replace(plain(p), "segment_size = 1048576", log, 1) + fmt.Sprintf("listener \"ops\" {\n  address = %q\n}\n", p.ops)

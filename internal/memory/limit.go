@@ -5,8 +5,10 @@
 package memory
 
 import (
+	"cmp"
 	"io/fs"
 	"path"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,10 +56,26 @@ func lower(limit, other int64) int64 {
 	return other
 }
 
-// dataLimit is the limit that prlimit --data and systemd's LimitDATA set.
+// dataLimit is what prlimit --data and systemd's LimitDATA leave for Go's memory; 0 if there is no limit.
 func dataLimit() int64 {
+	return dataLeft(rlimit(syscall.RLIMIT_DATA), rlimit(syscall.RLIMIT_STACK), runtime.GOMAXPROCS(0))
+}
+
+// dataLeft deducts what a limit on data counts although it is never touched, unlike a cgroup: above all
+// the stack that the C library maps for each thread. The rest is at least half of the limit.
+func dataLeft(data, stack int64, processors int) int64 {
+	const (
+		program      = 64 << 20 // its variables
+		blocked      = 24       // threads in system calls and in the HSM
+		defaultStack = 2 << 20  // of glibc, if stacks have no limit
+	)
+	return max(data/2, data-program-int64(processors+blocked)*cmp.Or(stack, defaultStack))
+}
+
+// rlimit is a limit of the process, 0 for none.
+func rlimit(resource int) int64 {
 	var l syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_DATA, &l) != nil || l.Cur >= unlimited {
+	if syscall.Getrlimit(resource, &l) != nil || l.Cur >= unlimited {
 		return 0
 	}
 	return int64(l.Cur)

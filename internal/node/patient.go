@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/cluster/places"
+	"github.com/trentkms/trent/internal/memory"
 )
 
 // patientListener accepts connections whose deadlines cost next to nothing. net/http sets deadlines eight times for each request, nearly
@@ -20,6 +21,7 @@ func (l patientListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	memory.LimitUnsent(c)
 	p := &patientConn{Conn: c, read: patientDeadline{set: c.SetReadDeadline}, write: patientDeadline{set: c.SetWriteDeadline}}
 	p.resumed.L = &p.read.mu
 	return p, nil
