@@ -134,9 +134,12 @@ web-modules: tools
 fuzz: ## run every fuzz target for DURATION
 	@.ci/fuzz $(DURATION)
 
-.PHONY: analysis access-scale
+.PHONY: analysis access-scale console-scale
 analysis: ## compare the access analysis with the policy engine on a million generated cases; COUNT sets another number
 	TRENT_ANALYSIS_CASES=$(or $(COUNT),1000000) $(GO) test -count=1 -timeout 60m -run '^TestAnalysisIsExact$$' -v ./region/policy
+
+console-scale: ## time the console's overview of an account with COUNT keys
+	TRENT_SCALE_KEYS=$(or $(COUNT),100000) $(GO) test -count=1 -timeout 60m -run '^TestOverviewAtScale$$' -v ./integration/console
 
 access-scale: ## time the access analysis with 6,000 principals, and the inventory with COUNT keys
 	TRENT_SCALE_KEYS=$(or $(COUNT),100000) $(GO) test -count=1 -timeout 60m -run '^TestAtScale$$' -v ./internal/cli/accesscmd

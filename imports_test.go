@@ -94,7 +94,7 @@ var order = []struct {
 	{"internal/iamclient", []string{"api/sigv4", "cmd/trent/exit", "cmd/trent/textfile", "internal/terminal"}, "a client knows no server"},
 	{"internal/iamfile", []string{"internal/iamclient", "cmd/trent/exit", "cmd/trent/textfile"}, "export and import are clients of IAM"},
 	{"internal/consolesession", []string{"api/jsonapi", "region", "fsm"}, "console sessions are operations of the API, and know no node"},
-	{"internal/demo", []string{"internal/iamclient", "api/sigv4"}, "the demo is a client of the public API"},
+	{"internal/demo", []string{"internal/iamclient", "internal/clientcert", "internal/kmip/enrol", "api/sigv4"}, "the demo is a client of the public API"},
 	{"internal/dev", []string{"internal/demo", "internal/vault", "internal/kmip/enrol", "internal/iamclient", "internal/node", "internal/clientenv", "internal/seed", "internal/terminal", "cmd/trent", "api", "region", "cluster", "fsm", "hsm"}, "running nodes needs no command line"},
 	{"internal/cli/admin", []string{"internal/operator", "internal/cli", "internal/iamclient", "cmd/trent", "api/sigv4"}, "the client of the operator API knows no server"},
 	{"internal/setup", []string{"internal/seal", "internal/operator", "hsm", "internal/node", "internal/terminal", "cmd/trent", "region", "cluster"}, "preparing a node needs no command line"},

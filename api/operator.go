@@ -102,6 +102,10 @@ func (x *operatorExchange) Authorize(r *pipeline.Request) error {
 		}
 		return r.AuthorizeEndpoint(permission)
 	}
+	if s := caller.Session; s != nil && s.Console != "" && !x.op.ReadOnly() {
+		// A browser stores it, and a snapshot or a removed node would outlast its revocation.
+		return fault.Denied("%s is not allowed to a console session, which can only read the operator API.", permission)
+	}
 	if !beyond || x.api.TrustRoot && caller.Kind == region.PrincipalRoot && caller.Session == nil {
 		return nil
 	}

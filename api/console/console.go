@@ -44,6 +44,10 @@ type Config struct {
 	KeySpecs map[string][]string
 	// AdminSocket is added to the commands that pages show. It is public, so only a development node sets it.
 	AdminSocket string
+	// Regions are the addresses of other regions' listeners with a console, by region. They are public.
+	Regions map[string]string
+	// CA returns the certificates of the region's CA in PEM, for the clients that people enrol; nil for none.
+	CA func() string
 }
 
 // file is a static file in the form in which it is sent.
@@ -59,17 +63,18 @@ type Console struct {
 	policy  string          // Content-Security-Policy
 	door    *Door
 	signIns []SignIn
+	ca      func() string
 }
 
 // New makes a console.
 func New(cfg Config) *Console {
-	h := &Console{files: make(map[string]file), policy: contentPolicy(cfg.SignIns), door: cfg.Door, signIns: cfg.SignIns}
+	h := &Console{files: make(map[string]file), policy: contentPolicy(cfg.SignIns), door: cfg.Door, signIns: cfg.SignIns, ca: cfg.CA}
 	err := fs.WalkDir(web, "web", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		body, err := web.ReadFile(name)
-		h.add(strings.TrimPrefix(name, "web/"), body)
+		h.files[strings.TrimPrefix(name, "web/")] = newFile(name, body)
 		return err
 	})
 	if err != nil {
@@ -77,12 +82,12 @@ func New(cfg Config) *Console {
 	}
 	about, err := json.Marshal(map[string]any{
 		"region": cfg.Region, "partition": cfg.Partition, "version": cfg.Version, "tokens": cfg.Door != nil,
-		"signIns": append([]SignIn{}, cfg.SignIns...), "keySpecs": cfg.KeySpecs, "socket": cfg.AdminSocket,
+		"signIns": append([]SignIn{}, cfg.SignIns...), "keySpecs": cfg.KeySpecs, "socket": cfg.AdminSocket, "regions": cfg.Regions,
 	})
 	if err != nil {
 		panic("console: " + err.Error()) // strings and a bool
 	}
-	h.add("node.json", about)
+	h.files["node.json"] = newFile("node.json", about)
 	h.files[""] = h.files["index.html"]
 	return h
 }
@@ -90,16 +95,16 @@ func New(cfg Config) *Console {
 // mediaTypes are the media types of the files, independent of the machine's own table.
 var mediaTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8",
-	".svg": "image/svg+xml", ".json": "application/json",
+	".svg": "image/svg+xml", ".json": "application/json", ".pem": "application/x-pem-file",
 }
 
-func (h *Console) add(name string, body []byte) {
+func newFile(name string, body []byte) file {
 	sum := sha256.Sum256(body)
 	media := mediaTypes[path.Ext(name)]
 	if media == "" {
 		media = mime.TypeByExtension(path.Ext(name))
 	}
-	h.files[name] = file{body, media, `"` + base64.RawURLEncoding.EncodeToString(sum[:12]) + `"`}
+	return file{body, media, `"` + base64.RawURLEncoding.EncodeToString(sum[:12]) + `"`}
 }
 
 // contentPolicy allows a page to load and run what this listener serves, and to connect to the listener and the providers. No page may
@@ -129,6 +134,9 @@ func (h *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.protect(w.Header())
 	name, below := strings.CutPrefix(r.URL.Path, Prefix)
 	f, found := h.files[name]
+	if name == "ca.pem" && h.ca != nil { // it changes while the node runs
+		f, found = newFile(name, []byte(h.ca())), true
+	}
 	switch {
 	case !below: // without the slash at the end
 		http.Redirect(w, r, Prefix, http.StatusMovedPermanently)

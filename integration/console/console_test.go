@@ -2,7 +2,9 @@ package console_test
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/trentkms/trent/integration/trenttest"
+	"github.com/trentkms/trent/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
@@ -206,6 +209,7 @@ func manage(t *testing.T, p *tab, id string) {
 	p.see("Tick the box to confirm")
 	p.tick("Nothing needs this any more. Delete it after 30 days.")
 	p.press("Schedule deletion")
+	p.see("The deletion is scheduled") // said while the dialog was open
 	p.see("This key will be deleted in")
 	p.press("Upcoming")
 	p.see("Key deletion")
@@ -229,7 +233,7 @@ func noRights(t *testing.T, s *trenttest.Server, p *tab, id, secret string) {
 	owner.press("nils")
 	owner.press("Delete the access key " + id)
 	owner.press("Delete")
-	owner.see("Nothing here yet")
+	owner.see("No credentials")
 	p.press("Keys")
 	p.see("Your session has ended")
 	p.see("Sign in to Trent")
@@ -293,6 +297,10 @@ func looks(t *testing.T, s *trenttest.Server, p *tab) {
 	p.see("Healthy, but not redundant")
 	p.see("On-demand rotations per KMS key 1 25")
 	p.see("trent operator rotate-domain-key --socket /")
+	p.see("start trent dev with --regions")
+	if strings.Contains(eval[string](p, "document.body.innerText"), "Federate with") {
+		t.Error("a node without a cluster port shows the command to federate")
+	}
 	p.press("Keys")
 	p.press("Columns")
 	p.tick("Regions")
@@ -375,7 +383,7 @@ func TestNodeDies(t *testing.T) {
 	}
 	began := time.Now()
 	p.press("Upcoming")
-	p.see("The node does not answer")
+	p.see("The node is unreachable")
 	if _, err := s.Restart(); err != nil {
 		t.Fatal(err)
 	}
@@ -394,8 +402,11 @@ func TestAccountTrail(t *testing.T) {
 	p.press("Add an inline policy")
 	p.write("Name", "look")
 	p.write("Document", `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"cloudtrail:LookupEvents","Resource":"*"}}`)
+	p.do("leave", chromedp.KeyEvent(kb.Escape))
+	p.see("Discard the unsaved changes?")
+	p.press("Cancel")
 	p.press("Save")
-	p.see("The policy is in force")
+	p.see("The policy is saved")
 	q := newTab(t, b)
 	q.signIn(s, id, secret)
 	q.see("Hidden: you need kms:ListKeys")
@@ -406,6 +417,44 @@ func TestAccountTrail(t *testing.T) {
 	}
 	q.press("Search")
 	q.see("root CreateAccessKey")
+}
+
+// TestFewPermissions: a user sees what the policies allow, and is told what is hidden.
+func TestFewPermissions(t *testing.T) {
+	s, ctx := trenttest.Shared(t), t.Context()
+	key := testutil.Must(s.Client().CreateKey(ctx, &kms.CreateKeyInput{Description: aws.String("Payroll")}))(t).KeyMetadata
+	testutil.Must(s.Client().CreateAlias(ctx, &kms.CreateAliasInput{AliasName: aws.String("alias/payroll"), TargetKeyId: key.KeyId}))(t)
+	root, user := rootOf(t, s), url.Values{"UserName": {"lee"}}
+	var made struct {
+		ID     string `xml:"AccessKey>AccessKeyId"`
+		Secret string `xml:"AccessKey>SecretAccessKey"`
+	}
+	const few = `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":["kms:DescribeKey","iam:GetUser","iam:ListAccessKeys"],"Resource":"*"}}`
+	if err := errors.Join(root.IAM(ctx, "CreateUser", user, nil), root.IAM(ctx, "CreateAccessKey", user, &made),
+		root.IAM(ctx, "PutUserPolicy", url.Values{"UserName": {"lee"}, "PolicyName": {"few"}, "PolicyDocument": {few}}, nil)); err != nil {
+		t.Fatal(err)
+	}
+	p := newTab(t, browser(t))
+	visit := func(page string) { eval[string](p, "location.hash = "+literal(page)) }
+	p.signIn(s, made.ID, made.Secret)
+	p.see("Hidden by your permissions")
+	p.accessible()
+	visit("#/key/" + *key.KeyId)
+	p.see("Payroll")
+	p.see("Its aliases are hidden from you")
+	p.see("Hidden: you need kms:ListResourceTags")
+	p.see("Hidden: you need cloudtrail:LookupEvents")
+	p.accessible()
+	visit("#/identities/user/lee")
+	p.see("Access key " + made.ID)
+	p.see("Some are hidden: you need iam:ListServiceSpecificCredentials, iam:ListSigningCertificates")
+	visit("#/overview/%E0") // an address that was cut short
+	p.reload()
+	p.see("Hidden by your permissions")
+	log := testutil.Must(root.JSON(ctx, "cloudtrail", "TrentAudit.SearchEvents", []byte(`{"Principal":"lee","MaxResults":200}`)))(t)
+	if n := strings.Count(string(log), "/v1/"); n > 1 {
+		t.Errorf("the audit log has %d denied calls of the operator API, want one for the session", n)
+	}
 }
 
 func searchEvents(t *testing.T, s *trenttest.Server) (status int) {

@@ -46,6 +46,7 @@ func TestDemo(t *testing.T) {
 	p.await("Overview", "denied in the last 24 hours")
 	p.see("legacy-exports will be deleted in 7 days, but nightly-export still calls it")
 	p.see("partner-feed is open to other accounts, under a condition")
+	p.see("The client certificate of shop-nas expires in 12 days")
 	p.see("No recovery key is registered")
 	p.show("overview")
 
@@ -62,6 +63,7 @@ func TestDemo(t *testing.T) {
 	p.press("Audit log")
 	p.see("checkout GenerateDataKey orders OK")
 	p.show("trail")
+	zoom(p)
 	p.press("Trent")
 	p.press("See denied calls")
 	p.reload()
@@ -74,8 +76,8 @@ func TestDemo(t *testing.T) {
 	p.press("Save")
 	p.see("The key policy is saved")
 	p.press("erin")
-	p.see("Recent activity")
-	p.accessible()
+	p.see("view-keys Of the group support")
+	p.show("user")
 	p.press("Search it in the audit log")
 	p.reload()
 	p.await("Search", "erin Encrypt invoices OK")
@@ -103,6 +105,32 @@ func TestDemo(t *testing.T) {
 	p.show("phone")
 }
 
+// zoom drags across the last two bars of the histogram.
+func zoom(p *tab) {
+	p.t.Helper()
+	bars := eval[[]struct{ X, Y float64 }](p, `[...document.querySelectorAll('.plot > div')].slice(-2)
+		.map((bar) => bar.getBoundingClientRect()).map((r) => ({ X: r.x + r.width / 2, Y: r.y + r.height / 2 }))`)
+	p.do("drag", chromedp.MouseEvent("mousePressed", bars[0].X, bars[0].Y, chromedp.ButtonLeft),
+		chromedp.MouseEvent("mouseReleased", bars[1].X, bars[1].Y, chromedp.ButtonLeft))
+	p.see("Clear")
+	p.see("checkout GenerateDataKey orders OK")
+	p.do("wait for the chart", chromedp.WaitVisible(".plot"))
+	const shown = `document.querySelectorAll('.plot > div').length + ' bars, ' +
+		(document.forms[0].to.valueAsNumber - document.forms[0].from.valueAsNumber) + ' ms'`
+	if got, want := eval[string](p, shown), "2 bars, 120000 ms"; got != want {
+		p.t.Errorf("after dragging across two minutes the page has %s, want %s", got, want)
+	}
+}
+
+// download presses a button, and returns the file that the page saves.
+func (p *tab) download(button string) string {
+	p.t.Helper()
+	eval[bool](p, `window.saved = new Promise((resolve) => { URL.createObjectURL = (blob) => { resolve(blob); return location.hash; }; }),
+		HTMLAnchorElement.prototype.click = () => {}, true`)
+	p.press(button)
+	return eval[string](p, "saved.then((blob) => blob.text())", awaited)
+}
+
 // TestExport: the audit log is saved as CSV in which no text of a user is a formula.
 func TestExport(t *testing.T) {
 	s := trenttest.Shared(t)
@@ -111,12 +139,8 @@ func TestExport(t *testing.T) {
 	p.user("=SUM")
 	p.press("Audit log")
 	p.see("CreateUser =SUM")
-	eval[bool](p, `URL.createObjectURL = (blob) => { window.saved = blob; return location.hash; },
-		HTMLAnchorElement.prototype.click = () => {}, true`)
-	p.press("Export CSV")
-	p.see("Exported")
 	want := fmt.Sprintf(`"arn:aws:iam::111122223333:root","CreateUser",%q`, "'=SUM")
-	if got := eval[string](p, "saved.text()", awaited); !strings.Contains(got, want) {
+	if got := p.download("Export CSV"); !strings.Contains(got, want) {
 		t.Errorf("the export is\n%.1000s\nwant a line with %s", got, want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"encoding/xml"
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -32,6 +33,7 @@ func TestSessionInTheBrowser(t *testing.T) {
 	p.reload()
 	p.press("Create an access key")
 	p.see("A console session cannot create credentials")
+	p.press("Cancel")
 
 	ctx, end := chromedp.NewContext(p.ctx)
 	defer end()
@@ -96,6 +98,20 @@ func TestConsoleSession(t *testing.T) {
 	check("TagUser with a session", first.IAM(ctx, "TagUser", url.Values{"UserName": {"ann"}, "Tags.member.1.Key": {"a"}, "Tags.member.1.Value": {"b"}}, nil), "")
 	check("ListUsers with the session of a user who may not", anns.IAM(ctx, "ListUsers", nil, nil), "AccessDenied")
 	check("CreateAccessKey with a session", first.IAM(ctx, "CreateAccessKey", ann, nil), "AccessDenied")
+	for call, want := range map[string]int{"GET /trent/v1/members": 200, "POST /trent/v1/snapshot": 403, "POST /trent/v1/accounts": 403} {
+		if got := callOperator(t, s.Endpoint, first, call); got != want {
+			t.Errorf("%s with a session = %d, want %d", call, got, want)
+		}
+	}
+	if got := callOperator(t, s.Endpoint, root, "POST /trent/v1/snapshot"); got != 200 {
+		t.Errorf("POST /trent/v1/snapshot with the access key = %d, want 200", got)
+	}
+	for operation, in := range map[string]url.Values{
+		"CreateServiceSpecificCredential": {"UserName": {"ann"}, "ServiceName": {"vault"}},
+		"UploadSigningCertificate":        {"UserName": {"ann"}, "CertificateBody": {"x"}},
+	} {
+		check(operation+" with a session", first.IAM(ctx, operation, in, nil), "AccessDenied")
+	}
 	_, err := create(first)
 	check("CreateConsoleSession with a session", err, "ValidationException")
 
@@ -145,5 +161,19 @@ func postSTS(t *testing.T, endpoint string, c *iamclient.Client, form string, ou
 			t.Fatal(err)
 		}
 	}
+	return answer.StatusCode
+}
+
+// callOperator sends a request without a body to the operator API.
+func callOperator(t *testing.T, endpoint string, c *iamclient.Client, pattern string) (status int) {
+	t.Helper()
+	method, path, _ := strings.Cut(pattern, " ")
+	r := testutil.Must(http.NewRequestWithContext(t.Context(), method, endpoint+path, nil))(t)
+	if err := testutil.Must(sigv4.NewSigner(c.Credentials, c.Region, "trent"))(t).Sign(r, sha256.Sum256(nil), time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	answer := testutil.Must(c.Do(r))(t)
+	_, _ = io.Copy(io.Discard, answer.Body)
+	_ = answer.Body.Close()
 	return answer.StatusCode
 }

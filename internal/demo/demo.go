@@ -4,12 +4,19 @@ package demo
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
+	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
+	"github.com/trentkms/trent/internal/clientcert"
 	"github.com/trentkms/trent/internal/iamclient"
+	"github.com/trentkms/trent/internal/kmip/enrol"
 )
 
 // object is a request or a policy in JSON.
@@ -38,7 +45,58 @@ func Fill(ctx context.Context, root *iamclient.Client, account string) (*Demo, e
 			return nil, fmt.Errorf("key %s: %w", k.alias, err)
 		}
 	}
+	if err := d.addGroup(ctx); err != nil {
+		return nil, fmt.Errorf("group %s: %w", group, err)
+	}
+	if err := d.addAppliance(ctx); err != nil {
+		return nil, fmt.Errorf("KMIP client %s: %w", appliance, err)
+	}
 	return d, nil
+}
+
+// addGroup lets the people look at keys.
+func (d *Demo) addGroup(ctx context.Context) error {
+	err := d.root.IAM(ctx, "CreateGroup", url.Values{"GroupName": {group}, "Path": {userPath}}, nil)
+	if iamclient.IsCode(err, "EntityAlreadyExists") {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	const look = `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":["kms:List*","kms:DescribeKey"],"Resource":"*"}}`
+	err = d.root.IAM(ctx, "PutGroupPolicy", url.Values{"GroupName": {group}, "PolicyName": {"view-keys"}, "PolicyDocument": {look}}, nil)
+	for _, name := range members {
+		err = errors.Join(err, d.root.IAM(ctx, "AddUserToGroup", url.Values{"GroupName": {group}, "UserName": {name}}, nil))
+	}
+	return err
+}
+
+// addAppliance enrols a KMIP client with some secrets, and a certificate that expires soon. Nobody keeps its key.
+func (d *Demo) addAppliance(ctx context.Context) error {
+	c, err := enrol.Enrol(ctx, d.root, appliance, "")
+	if errors.Is(err, enrol.ErrEnrolled) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for i := range 4 {
+		in := object{"KeyId": c.Keyring, "NumberOfBytes": 32, "Names": []string{fmt.Sprint("volume-", i+1)}, "UniqueNames": false}
+		if err := call(ctx, d.root, "CreateSecret", in, nil); err != nil {
+			return err
+		}
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	der, err := clientcert.SelfSigned(key, appliance, time.Now().AddDate(0, 0, 12))
+	if err != nil {
+		return err
+	}
+	body, err := clientcert.Body(der, key, c.ARN)
+	if err != nil {
+		return err
+	}
+	return d.root.IAM(ctx, "UploadSigningCertificate", url.Values{"UserName": {appliance}, "CertificateBody": {body}}, nil)
 }
 
 func (d *Demo) addUser(ctx context.Context, name string) error {

@@ -6,8 +6,12 @@ import (
 	"time"
 )
 
-// The demo is an imaginary shop with three problems: a key that is pending deletion but still called, a
-// user who is refused, and a key that another account may use.
+// The demo is an imaginary shop with four problems: a key that is pending deletion but still called, a
+// user who is refused, a key that another account may use, and a certificate that is about to expire.
+
+const group, appliance = "support", "shop-nas"
+
+var members = []string{"erin", "bob"}
 
 var users = []string{"checkout", "billing", "nightly-export", "ci", "erin", "bob"}
 

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -44,6 +46,7 @@ type Options struct {
 	Vault                         bool
 	madeTLS                       *devtls.Files // of all nodes of the process; nil until makeTLS
 	door                          *console.Door
+	consoles                      map[string]string // the address of each region's first node, if there are several regions
 }
 
 // PINEnv may hold the PIN of a PKCS#11 token.
@@ -316,6 +319,11 @@ func (o *Options) initialize(ctx context.Context, n *node.Node) (id string, secr
 // browsers never send.
 func (o *Options) openConsole(to io.Writer, env clientenv.Env) {
 	o.door.Open(env.KeyID, env.Secret, func(token string) {
-		_, _ = fmt.Fprintf(to, "Open the console (this address signs in once):\n\n  %s%s#token=%s\n\n", env.Endpoint, console.Prefix, token)
+		which, addresses := "this address signs", []string{env.Endpoint}
+		if len(o.consoles) > 1 {
+			which, addresses = "one of these addresses signs", slices.Sorted(maps.Values(o.consoles))
+		}
+		page := console.Prefix + "#token=" + token + "\n"
+		_, _ = fmt.Fprintf(to, "Open the console (%s in once):\n\n  %s%s\n", which, strings.Join(addresses, page+"  "), page)
 	})
 }

@@ -105,6 +105,7 @@ func (o *Options) nodeConfig(i int) (*config.File, error) {
 			return nil, err
 		}
 	}
+	f.Listeners[0].ConsoleRegions = o.consoles
 	f.Cluster = &config.Cluster{Address: address, Timeout: electionTimeout}
 	return f, nil
 }

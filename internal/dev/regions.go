@@ -103,6 +103,7 @@ func (o *Options) runRegions(ctx context.Context, out io.Writer) error {
 		federation.close()
 		return err
 	}
+	o.startDemo(ctx, out, federation.env)
 	return federation.run(ctx)
 }
 
@@ -140,10 +141,14 @@ func (f *regionSet) close() {
 // startRegions starts all regions in parallel. If the credentials are in the first region's state, that region starts first.
 func (o *Options) startRegions(ctx context.Context, names []string) (*regionSet, error) {
 	f := &regionSet{groups: make([]*group, len(names)), listeners: make([][]*node.Listener, len(names))}
+	o.consoles = make(map[string]string) // the regions' options share it
 	for i, name := range names {
 		c, err := o.inRegion(i, name)
 		if err != nil {
 			return f, err
+		}
+		if at, err := net.ResolveTCPAddr("tcp", c.Listen); err == nil && at.Port != 0 {
+			o.consoles[name], _ = endpointURL(at, o.TLS)
 		}
 		if _, err := c.several(); err != nil {
 			return f, err

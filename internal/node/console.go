@@ -14,14 +14,14 @@ import (
 	"github.com/trentkms/trent/region/shape"
 )
 
-// console returns the web console of this node. A door signs people in with a token; nil for none.
-func (n *Node) console(door *console.Door, signIns []config.SignIn) *console.Console {
+// console returns the web console of a listener. A door signs people in with a token; nil for none.
+func (n *Node) console(door *console.Door, l *config.Listener) *console.Console {
 	cfg := console.Config{Region: n.cfg.Region, Partition: n.service.Partition(), Version: Version, Door: door}
-	cfg.KeySpecs = keySpecs(n.module.Capabilities())
+	cfg.KeySpecs, cfg.Regions, cfg.CA = keySpecs(n.module.Capabilities()), l.ConsoleRegions, n.Authorities
 	if n.cfg.Dev {
 		cfg.AdminSocket = n.cfg.AdminSocket
 	}
-	for _, s := range signIns {
+	for _, s := range l.SignIns {
 		cfg.SignIns = append(cfg.SignIns, console.SignIn{
 			Name: s.Name, Issuer: s.Issuer, ClientID: s.ClientID, Scope: s.Scope, TokenEndpoint: s.TokenEndpoint, Role: s.Role,
 		})
@@ -54,7 +54,11 @@ func fromBrowser(r *http.Request, _ *mux.RouteMatch) bool {
 // DevHandler serves the API, health and metrics on one address, since a dev node has one listener. Health and metrics are never POST
 // requests, so the API's calls bypass the router. A browser that requests only the address is redirected to the console.
 func (n *Node) DevHandler(door *console.Door) http.Handler {
-	calls := n.withProxy(n.server.HandlerVia(&api.Endpoint{Console: n.console(door, nil)}))
+	l := &config.Listener{}
+	if len(n.cfg.Listeners) > 0 {
+		l = &n.cfg.Listeners[0]
+	}
+	calls := n.withProxy(n.server.HandlerVia(&api.Endpoint{Console: n.console(door, l)}))
 	r := mux.NewRouter().SkipClean(true)
 	n.routeOps(r)
 	r.Path("/").Methods(http.MethodGet).MatcherFunc(fromBrowser).Handler(http.RedirectHandler(console.Prefix, http.StatusFound))

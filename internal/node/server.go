@@ -72,7 +72,7 @@ func (n *Node) OpenListener(l *config.Listener) (*Listener, error) {
 		return n.OpenAddress(*l, n.inject.Handler(n.parting(n.vault(via))))
 	}
 	if l.Console {
-		via.Console = n.console(nil, l.SignIns)
+		via.Console = n.console(nil, l)
 	}
 	return n.OpenAddress(*l, n.inject.Handler(n.parting(n.server.HandlerVia(via))))
 }

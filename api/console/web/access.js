@@ -5,7 +5,7 @@ import { fill, h, own } from './dom.js';
 import { draftOf } from './drafts.js';
 import { aliasOf, principalLink } from './names.js';
 import { levelsOf, principals, withAccess } from './policy.js';
-import { ask, button, card, field, later, notice, optional, refresh, say, show, table } from './ui.js';
+import { afterTyping, ask, button, cardWith, field, later, notice, optional, refresh, say, show, table } from './ui.js';
 import { actionNames, analyse, answerBadge, conditionsOf, difference, principalName, statements, warnings } from './verdict.js';
 
 /** @typedef {import('./key.js').Metadata} Metadata */
@@ -69,8 +69,8 @@ export function access(key) {
   const load = () => fill(place, later(() => optional(matrix(key, all.checked), 'kms:GetKeyPolicy, kms:ListGrants and iam:GetAccountAuthorizationDetails')));
   const all = h('input', { type: 'checkbox', onchange: load });
   load();
-  return card('', h('div', { class: 'above' }, h('h2', null, 'Who can use this key'), h('div', { class: 'actions' },
-    h('label', { class: 'tick' }, all, h('span', null, 'Also show who cannot')), button('Give access', () => giveAccess(key), { kind: 'primary' }))), place);
+  return cardWith('Who can use this key', [h('label', { class: 'tick' }, all, h('span', null, 'Also show who cannot')),
+    button('Give access', () => giveAccess(key), { kind: 'primary' })], place);
 }
 
 /**
@@ -101,9 +101,8 @@ export async function giveAccess(key, who = '', action = '') {
   const preview = () => fill(effect, next()
     ? later(async () => [h('h3', null, 'When you save'), await optional(difference(KeyId, next()), 'kms:ListGrants and iam:GetAccountAuthorizationDetails')])
     : h('p', { class: 'quiet' }, 'Choose somebody to see the difference.'));
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  let waiting;
-  person.addEventListener('input', () => { clearTimeout(waiting); fill(effect); waiting = setTimeout(preview, 250); });
+  person.addEventListener('input', () => fill(effect));
+  afterTyping(person, preview);
   choice.addEventListener('change', preview);
   preview();
   const saved = await ask({

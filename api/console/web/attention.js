@@ -1,10 +1,11 @@
 // What needs attention in the account and the region. Each check fails on its own, so a user sees what they may.
 
-import { ServiceError, iam, kms, now, operator } from './client.js';
+import { ServiceError, iam, isOperator, kms, now, operator } from './client.js';
 import { certificates } from './coming.js';
+import { certificateExpiries, tokenExpiries } from './credentials.js';
 import { h, own } from './dom.js';
 import { millis, number, relative } from './format.js';
-import { keyName, principalLink } from './names.js';
+import { keyName, principalLink, userAddress } from './names.js';
 import { problemsOf } from './region.js';
 import { badge, explain } from './ui.js';
 import { logAddress, usage } from './usage.js';
@@ -56,6 +57,21 @@ async function expiries(unchecked) {
   }));
 }
 
+/**
+ * @param {typeof tokenExpiries} read
+ * @returns {Check}
+ */
+const credentials = (read) => async (unchecked) => {
+  const found = await read();
+  const soon = found.expiring.filter((c) => Math.abs(millis(c.at) - now()) < 30 * day).sort((a, b) => millis(a.at) - millis(b.at));
+  if (found.unchecked) unchecked(found.unchecked);
+  if (soon.length > few) unchecked(`${soon.length - few} more ${soon[0].what}s that expire`);
+  return soon.slice(0, few).map(({ user, what, at }) => ({
+    mood: millis(at) < now() + 7 * day ? 'bad' : 'warn', to: userAddress(user), remedy: 'Renew it',
+    text: [`The ${what} of `, h('strong', null, own(user)), ` ${millis(at) < now() ? 'expired' : 'expires'} ${relative(at)}`],
+  }));
+};
+
 /** @type {Check} */
 async function refusals() {
   const n = (await usage({})).Points.reduce((sum, p) => sum + p.Denied, 0);
@@ -81,7 +97,7 @@ async function outsiders(unchecked) {
 /** @type {Check} */
 async function unusedKeys(unchecked) {
   const { Keys, Truncated } = await kms('SearchKeys', { Filters: [{ Name: 'NotUsedFor', Value: '90' }, { Name: 'KeyState', Value: 'Enabled' }], Limit: 100 });
-  if (Truncated && !Keys.length) unchecked('whether the last keys are unused');
+  if (Truncated && !Keys.length) unchecked('whether all keys are in use');
   return Keys.length ? [{ mood: '', text: `${count(Keys.length, 'enabled key', Truncated)} not used for 90 days`, to: '#/keys?NotUsedFor=90&KeyState=Enabled', remedy: 'See unused keys' }] : [];
 }
 
@@ -98,7 +114,7 @@ async function unusedAccessKeys(unchecked) {
     for (const k of list((await iam('ListAccessKeys', { UserName })).AccessKeyMetadata).filter((k) => k.Status === 'Active' && old(k.CreateDate))) {
       if (!old((await iam('GetAccessKeyLastUsed', { AccessKeyId: k.AccessKeyId })).AccessKeyLastUsed?.LastUsedDate || k.CreateDate)) continue;
       found.push({
-        mood: '', to: `#/identities/user/${encodeURIComponent(UserName)}`, remedy: 'Review the user',
+        mood: '', to: userAddress(UserName), remedy: 'Review the user',
         text: ['An access key of ', h('strong', null, own(UserName)), ' was not used in this region for 90 days'],
       });
     }
@@ -108,12 +124,8 @@ async function unusedAccessKeys(unchecked) {
 
 /** @type {Check} */
 async function nodes() {
-  const answers = await Promise.all(['/v1/members', '/v1/nodes'].map(operator)).catch((error) => {
-    if (error.denied) return null; // only operators expect to see nodes
-    throw error;
-  });
-  if (!answers) return [];
-  const [members, told] = answers;
+  if (!await isOperator()) return []; // only operators expect to see nodes
+  const [members, told] = await Promise.all(['/v1/members', '/v1/nodes'].map(operator));
   /** @type {Item[]} */
   const problems = problemsOf(members, told).map((text) => ({ mood: 'bad', text: own(text), to: '#/region', remedy: 'See the nodes' }));
   return problems.concat(certificates(told.nodes).filter((c) => !c.renews && millis(c.at) < now() + 30 * day)
@@ -122,13 +134,13 @@ async function nodes() {
 
 /** @type {Record<string, Check>} */
 const checks = {
-  nodes, deletions, 'expiring material': expiries, 'denied calls': refusals, 'access from other accounts': outsiders,
-  'unused keys': unusedKeys, 'unused access keys': unusedAccessKeys,
+  nodes, deletions, 'expiring material': expiries, 'client certificates': credentials(certificateExpiries), 'Vault tokens': credentials(tokenExpiries),
+  'denied calls': refusals, 'access from other accounts': outsiders, 'unused keys': unusedKeys, 'unused access keys': unusedAccessKeys,
 };
 
 /** The list, most urgent first. Items appear as their checks finish. */
 export function attention() {
-  const levels = { bad: 'Urgent', warn: 'Soon', '': 'Review' };
+  const levels = { bad: 'Urgent', warn: 'Warning', '': 'Review' };
   const items = h('ul', { class: 'attention' });
   const section = h('section', { class: 'card', 'aria-busy': 'true' }, h('h2', null, 'Needs attention'), items);
   /** @type {Set<string>} */

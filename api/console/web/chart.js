@@ -14,7 +14,7 @@ export const total = (c) => c.Succeeded + c.Denied + failed(c);
 export const failed = (c) => c.Throttled + c.Rejected + c.Failed;
 
 /** @type {Array<{name: string, kind: string, of: (c: Counts) => number}>} */
-const series = [
+const outcomes = [
   { name: 'Succeeded', kind: 'succeeded', of: (c) => c.Succeeded },
   { name: 'Denied', kind: 'denied', of: (c) => c.Denied },
   { name: 'Other errors', kind: 'failed', of: failed },
@@ -46,9 +46,11 @@ function ceiling(n) {
  * Calls over time, by outcome.
  * @param {import('./usage.js').Usage} usage
  * @param {(from: number, to: number) => void} zoom gets the times, in seconds, that were clicked or dragged over
+ * @param {string} [only] the one kind of outcome to show
  */
-export function histogram({ Points: points, Period: period }, zoom) {
-  const top = ceiling(Math.max(...points.map(total)));
+export function histogram({ Points: points, Period: period }, zoom, only) {
+  const series = outcomes.filter((s) => !only || s.kind === only);
+  const top = ceiling(Math.max(...points.map((p) => series.reduce((n, s) => n + s.of(p), 0))));
   const daily = period % 86_400 === 0;
   const format = new Intl.DateTimeFormat(undefined, daily ? { month: 'short', day: 'numeric', timeZone: 'UTC' } : { hour: 'numeric', minute: '2-digit' });
   /** @param {number} at */
@@ -58,7 +60,7 @@ export function histogram({ Points: points, Period: period }, zoom) {
   /** @param {typeof points} some */
   const sum = (some) => fill(legend,
     series.map((s) => h('span', null, h('i', { class: s.kind }), h('strong', null, number(some.reduce((n, p) => n + s.of(p), 0))), ` ${s.name.toLowerCase()}`)),
-    h('span', { class: 'quiet' }, some === points ? `One bar per ${step}` : `from ${label(some[0].Time)}`));
+    h('span', { class: 'quiet' }, some === points ? `One bar per ${step}. Drag to zoom.` : `from ${label(some[0].Time)}`));
   let start = -1;
   /** @param {PointerEvent} event */
   const range = (event) => {
@@ -93,6 +95,18 @@ export function histogram({ Points: points, Period: period }, zoom) {
       points.filter(total).map((p) => [time(p.Time), ...series.map((s) => number(s.of(p)))]), 'No calls.')));
 }
 
+/** @param {Counts | number} c */
+const size = (c) => (typeof c === 'number' ? c : total(c));
+
+/**
+ * A bar and its figure.
+ * @param {Counts | number} c
+ * @param {number} most fills the bar
+ */
+const meter = (c, most) => h('span', { class: 'meter' },
+  h('span', { class: 'bar' }, typeof c === 'number' ? part('succeeded', 'width', c / most) : outcomes.map((s) => part(s.kind, 'width', s.of(c) / most))),
+  h('span', null, number(size(c)), typeof c !== 'number' && h('span', { class: 'hidden' }, ` calls, ${number(c.Denied)} denied, ${number(failed(c))} with other errors`)));
+
 /**
  * Names with a bar and a figure each.
  * @param {string} caption
@@ -101,11 +115,19 @@ export function histogram({ Points: points, Period: period }, zoom) {
  */
 export function ranking(caption, rows, none) {
   if (!rows.length) return h('p', { class: 'none' }, none);
-  /** @param {Counts | number} c */
-  const size = (c) => (typeof c === 'number' ? c : total(c));
   const most = Math.max(1, ...rows.map(([, c]) => size(c)));
-  return h('ul', { class: 'ranking', 'aria-label': caption }, rows.map(([name, c]) => h('li', null, h('span', null, name),
-    h('span', { class: 'bar' }, typeof c === 'number' ? part('succeeded', 'width', c / most) : series.map((s) => part(s.kind, 'width', s.of(c) / most))),
-    h('span', null, number(size(c)),
-      typeof c !== 'number' && h('span', { class: 'hidden' }, ` calls, ${number(c.Denied)} denied, ${number(failed(c))} with other errors`)))));
+  return h('ul', { class: 'ranking', 'aria-label': caption }, rows.map(([name, c]) => h('li', null, h('span', null, name), meter(c, most))));
+}
+
+/**
+ * Bars for a column of a table.
+ * @param {import('./usage.js').Ranked} ranked
+ * @returns {(name: string) => Child}
+ */
+export function callBars(ranked) {
+  const most = Math.max(1, ...ranked.map(total));
+  return (name) => {
+    const c = ranked.find((x) => x.Name === name);
+    return c ? meter(c, most) : h('span', { class: 'quiet' }, '–');
+  };
 }

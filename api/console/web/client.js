@@ -1,8 +1,8 @@
 // The APIs of the node that has served this page, called with the credentials of the person who has signed in.
 
-import { dropSession, keepSession, keptSession } from './saved.js';
+import { dropSession, keepSession, keptSession, like, liked } from './saved.js';
 import { narrowed, sign, signerOf, signerWith } from './sigv4.js';
-import { parse } from './xml.js';
+import { list, parse } from './xml.js';
 
 /** @typedef {import('./sigv4.js').Signer} Signer */
 
@@ -39,7 +39,19 @@ export class ServiceError extends Error {
  * @property {string} account
  */
 
-/** @type {{region: string, partition: string, version: string, tokens: boolean, signIns: import('./oidc.js').SignIn[], keySpecs?: Record<string, string[]>, socket?: string}} */
+/**
+ * @typedef {object} NodeInfo
+ * @property {string} region
+ * @property {string} partition
+ * @property {string} version
+ * @property {boolean} tokens whether it is a node of trent dev, which prints addresses that sign in
+ * @property {import('./oidc.js').SignIn[]} signIns
+ * @property {Record<string, string[]>} [keySpecs] of the HSM, by key usage
+ * @property {string} [socket]
+ * @property {Record<string, string>} [regions] the addresses of other regions' consoles
+ */
+
+/** @type {NodeInfo} */
 export let node = { region: '', partition: 'aws', version: '', tokens: false, signIns: [] };
 
 /** @type {Session | null} */
@@ -82,11 +94,20 @@ export async function end(reason) {
  * @param {string} operation
  */
 async function sessions(signer, operation) {
-  const answer = await send(signer, 'sts', 'POST', '/', { 'content-type': 'application/x-amz-json-1.1', 'x-amz-target': `TrentConsole.${operation}` }, '{}');
+  const answer = await send(signer, 'sts', 'POST', '/', jsonHeaders(`TrentConsole.${operation}`), '{}');
   const out = await answer.json().catch(() => ({}));
   if (answer.ok) return out;
-  throw new ServiceError(String(out.__type ?? ''), out.message ?? out.Message ?? '', answer.status);
+  throw refusal(out, answer.status);
 }
+
+/** @param {string} target */
+const jsonHeaders = (target) => ({ 'content-type': 'application/x-amz-json-1.1', 'x-amz-target': target });
+
+/**
+ * @param {any} out the body of an error in AWS JSON
+ * @param {number} status
+ */
+const refusal = (out, status) => new ServiceError(String(out.__type ?? '').replace(/^.*#/, ''), out.message ?? out.Message ?? '', status);
 
 /**
  * @param {Signer} signer of a console session
@@ -114,7 +135,7 @@ export async function resume() {
   return Boolean(session);
 }
 
-const unreachable = () => new ServiceError('unreachable', 'The node does not answer. If it was stopped, start it; the console then continues where you are.', 0);
+const unreachable = () => new ServiceError('unreachable', 'The node is unreachable. If it was stopped, start it; the console then continues where you are.', 0);
 
 /** Learns about the node. */
 export async function meet() {
@@ -162,9 +183,7 @@ async function send(signer, service, method, path, headers, body) {
       readClock(answer);
       if (attempt === attempts || !await passing(answer)) return answer;
     } catch {
-      if (attempt === attempts) {
-        throw unreachable();
-      }
+      if (attempt === attempts) throw unreachable();
     }
     await pause(150 * 3 ** (attempt - 1));
   }
@@ -187,10 +206,7 @@ function signedIn() {
  * @param {object} [input]
  * @returns {Promise<any>}
  */
-export async function kms(operation, input = {}) {
-  const headers = { 'content-type': 'application/x-amz-json-1.1', 'x-amz-target': `TrentService.${operation}` };
-  return json(await send(signedIn().signer, 'kms', 'POST', '/', headers, JSON.stringify(input)));
-}
+export const kms = (operation, input = {}) => json('kms', `TrentService.${operation}`, input);
 
 /**
  * Reads the audit log or the usage of the caller's account.
@@ -198,13 +214,15 @@ export async function kms(operation, input = {}) {
  * @param {object} input
  * @returns {Promise<any>}
  */
-export async function audit(target, input) {
-  const headers = { 'content-type': 'application/x-amz-json-1.1', 'x-amz-target': target };
-  return json(await send(signedIn().signer, 'cloudtrail', 'POST', '/', headers, JSON.stringify(input)));
-}
+export const audit = (target, input) => json('cloudtrail', target, input);
 
-/** @param {Response} answer */
-async function json(answer) {
+/**
+ * @param {string} service
+ * @param {string} target
+ * @param {object} input
+ */
+async function json(service, target, input) {
+  const answer = await send(signedIn().signer, service, 'POST', '/', jsonHeaders(target), JSON.stringify(input));
   const body = await answer.text();
   let out;
   try {
@@ -213,7 +231,7 @@ async function json(answer) {
     throw failed(new ServiceError(`HTTP ${answer.status}`, 'The answer is not from this service. Is there a proxy in between?', answer.status));
   }
   if (answer.ok) return out;
-  throw failed(new ServiceError(String(out.__type ?? '').replace(/^.*#/, ''), out.message ?? out.Message ?? '', answer.status));
+  throw failed(refusal(out, answer.status));
 }
 
 /**
@@ -276,6 +294,23 @@ export async function operator(path) {
   const out = await answer.json().catch(() => ({}));
   if (answer.ok) return out;
   throw failed(new ServiceError('operator', out.error ?? `HTTP ${answer.status}`, answer.status));
+}
+
+/** @type {WeakMap<Session, Promise<boolean>>} */
+const operators = new WeakMap();
+
+/** Whether the user may read the operator API. A session is denied only once: denials count as the account's denied calls. */
+export function isOperator() {
+  const mine = signedIn();
+  const { accessKeyId } = mine.signer;
+  if (liked('tenant', '') === accessKeyId) return Promise.resolve(false);
+  const answer = operators.get(mine) ?? operator('/v1/members').then(() => true, (error) => {
+    if (error.denied) like('tenant', accessKeyId);
+    else operators.delete(mine);
+    return !error.denied; // the caller's own call reports other errors
+  });
+  operators.set(mine, answer);
+  return answer;
 }
 
 /** Makes sure that the browser can sign. */
@@ -359,3 +394,27 @@ export async function pages(page, most) {
   } while (marker && items.length < most);
   return { items, more: Boolean(marker) };
 }
+
+/**
+ * Reads a list of the KMS API.
+ * @param {string} operation
+ * @param {string} member of the answer
+ * @param {object} input
+ * @param {number} most
+ */
+export const kmsList = (operation, member, input, most) => pages(async (Marker) => {
+  const out = await kms(operation, { ...input, Marker });
+  return { items: out[member] ?? [], next: out.NextMarker };
+}, most);
+
+/**
+ * Reads a list of IAM.
+ * @param {string} action
+ * @param {string} member of the answer
+ * @param {object} [input]
+ * @param {number} [most]
+ */
+export const iamList = (action, member, input = {}, most = 1000) => pages(async (Marker) => {
+  const out = await iam(action, { ...input, Marker, MaxItems: Math.min(most, 250) });
+  return { items: list(out[member]), next: out.IsTruncated === 'true' ? out.Marker : undefined };
+}, most);

@@ -12,9 +12,10 @@ import { callBy, usage } from './usage.js';
 /**
  * When a key was last used, and by whom if the user may see that.
  * @param {string} KeyId
+ * @param {boolean} [deleting] also warns of what a deletion erases
  * @returns {Promise<Child>}
  */
-export async function lastUse(KeyId) {
+export async function lastUse(KeyId, deleting) {
   const [u, counted] = await Promise.all([kms('GetKeyLastUsage', { KeyId }), usage({ KeyId }).catch(() => null)]);
   const [recorded, latest] = [u.KeyLastUsage?.Timestamp ?? 0, counted?.LastUse];
   const silent = counted?.Gaps?.some((g) => g.Reason === 'Unreachable');
@@ -22,7 +23,7 @@ export async function lastUse(KeyId) {
     : recorded ? [relative(recorded), ` (${u.KeyLastUsage.Operation}, `, time(recorded), '), perhaps later; the caller is not known']
       : ['none since ', time(u.TrackingStartDate)],
   silent && '. A node is unreachable and may know of a later use',
-  u.SecretCount > 0 && h('strong', null, `. It holds ${number(u.SecretCount)} secret${u.SecretCount === 1 ? '' : 's'}, which a deletion erases`));
+  deleting && u.SecretCount > 0 && h('div', { class: 'notice bad' }, `The deletion erases its ${u.SecretCount === 1 ? 'secret' : `${number(u.SecretCount)} secrets`}.`));
 }
 
 /**
@@ -36,7 +37,7 @@ export function scheduleDeletion(ids, what, act, more) {
   const after = h('strong', null, '30 days');
   const days = h('input', { name: 'days', type: 'number', min: '7', max: '30', value: '30', required: true, oninput: () => fill(after, `${days.value} days`) });
   const uses = later(async () => {
-    const some = await Promise.all(ids.slice(0, 10).map((id) => lastUse(id).catch(alert)));
+    const some = await Promise.all(ids.slice(0, 10).map((id) => lastUse(id, true).catch(alert)));
     return h('ul', { class: 'uses' }, some.map((use, i) => h('li', null, ids.length > 1 && [keyLink(ids[i]), '. '], h('strong', null, 'Last use: '), use)),
       ids.length > 10 && h('li', null, `${ids.length - 10} more keys were not checked`));
   });

@@ -3,7 +3,7 @@
 import { kms } from './client.js';
 import { fill, h, own } from './dom.js';
 import { discard, draftOf, setDraft } from './drafts.js';
-import { ask, badge, button, card, later, optional, refresh, say } from './ui.js';
+import { afterTyping, ask, badge, button, cardWith, later, optional, refresh, say } from './ui.js';
 import { difference, warnings } from './verdict.js';
 
 /** @typedef {import('./key.js').Metadata} Metadata */
@@ -47,8 +47,6 @@ export const editor = ({ KeyId }) => later(async () => {
   const text = h('textarea', { class: 'code', spellcheck: 'false', rows: '24', 'aria-label': 'Key policy', 'aria-describedby': 'policy-state', value });
   const state = h('div', { id: 'policy-state', class: 'stack', 'aria-live': 'polite' });
   const save = button('Review and save', put, { kind: 'primary', disabled: true });
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  let waiting;
   let turn = 0;
   async function check() {
     const mine = ++turn;
@@ -77,12 +75,10 @@ export const editor = ({ KeyId }) => later(async () => {
   }
   text.addEventListener('input', () => {
     setDraft(KeyId, text.value === stored ? undefined : { text: text.value, base });
-    clearTimeout(waiting);
     save.disabled = true;
     turn++;
-    waiting = setTimeout(check, 300);
   });
+  afterTyping(text, check);
   check();
-  return card('', h('div', { class: 'above' }, h('h2', null, 'Key policy'),
-    h('div', { class: 'actions' }, button('Start over', async () => await discard([KeyId]) && refresh()), save)), state, text);
+  return cardWith('Key policy', [button('Start over', async () => await discard([KeyId]) && refresh()), save], state, text);
 });

@@ -1,6 +1,6 @@
 // Records of the audit log: how they are searched, listed and exported.
 
-import { ServiceError, audit, current, operator } from './client.js';
+import { ServiceError, audit, current, isOperator, operator } from './client.js';
 import { fill, h, own } from './dom.js';
 import { csv, download } from './download.js';
 import { clock, dayName, number } from './format.js';
@@ -61,7 +61,7 @@ function reader(filter) {
   let read = filter.everywhere ? ofRegion : ofAccount;
   return async (cursor) => {
     const found = await read(filter, cursor).catch(async (error) => {
-      if (cursor || read === ofRegion || !(error instanceof ServiceError) || !error.denied) throw error;
+      if (cursor || read === ofRegion || !(error instanceof ServiceError) || !error.denied || !await isOperator()) throw error;
       const all = await ofRegion(filter).catch(() => { throw error; });
       read = ofRegion;
       return all;

@@ -1,50 +1,51 @@
 // Users, groups, roles and policies of the account.
 
-import { current, iam, node, pages } from './client.js';
+import { current, iam, iamList, now } from './client.js';
+import { callBars } from './chart.js';
+import { kmipClient, vaultClient } from './clients.js';
+import { credentials } from './credentials.js';
 import { h, own } from './dom.js';
+import { keyringOf, kmipPath } from './enrol.js';
 import { events } from './events.js';
-import { millis, relative, time } from './format.js';
-import { list } from './xml.js';
-import { ask, badge, button, card, copyable, facts, field, head, later, mood, notice, optional, refresh, say, select, show, table, tabs } from './ui.js';
-import { logAddress } from './usage.js';
+import { day, relative, time } from './format.js';
+import { keyLink, userAddress } from './names.js';
+import { rootOf } from './policy.js';
+import { ask, badge, button, card, cardWith, copyable, facts, field, head, later, notice, refresh, removal, say, select, show, table, tabs } from './ui.js';
+import { logAddress, span, usage } from './usage.js';
 
-/** @typedef {{plural: string, title: string, name: string, about: string}} Kind */
+/** @typedef {{plural: string, name: string, about: string}} Kind */
 
 /** @type {Record<string, Kind>} */
 const kinds = {
-  user: { plural: 'Users', title: 'Users', name: 'User', about: 'People and programs with access keys of their own.' },
-  group: { plural: 'Groups', title: 'Groups', name: 'Group', about: 'Users that share policies.' },
-  role: { plural: 'Roles', title: 'Roles', name: 'Role', about: 'Rights that users and programs take on for a limited time.' },
-  policy: { plural: 'Policies', title: 'Policies', name: 'Policy', about: 'Documents that allow or deny, for several identities.' },
+  user: { plural: 'Users', name: 'User', about: 'People, programs and appliances with credentials of their own.' },
+  group: { plural: 'Groups', name: 'Group', about: 'Users that share policies.' },
+  role: { plural: 'Roles', name: 'Role', about: 'Permissions that users and programs assume for a limited time.' },
+  policy: { plural: 'Policies', name: 'Policy', about: 'Documents that allow or deny, for several identities.' },
 };
-
-/**
- * @param {string} action
- * @param {string} member
- * @param {object} [input]
- */
-const all = (action, member, input = {}) => pages(async (Marker) => {
-  const out = await iam(action, { ...input, Marker, MaxItems: 200 });
-  return { items: list(out[member]), next: out.IsTruncated === 'true' ? out.Marker : undefined };
-}, 1000);
 
 /** @type {import('./main.js').Page} */
 export function identities([kind = 'user', name]) {
   const k = Object.hasOwn(kinds, kind) ? kind : 'user';
   if (name && k !== 'policy') return detail(k, name);
-  return h('div', null, head('Identities', kinds[k].about, button(`Create a ${kinds[k].name.toLowerCase()}`, () => make(k), { kind: 'primary' })),
-    tabs('Kinds', Object.entries(kinds).map(([to, { title }]) => [`#/identities/${to}`, title]), `#/identities/${k}`), later(() => overview(k)));
+  return h('div', null, head('Identities', kinds[k].about, button(`Create a ${kinds[k].name.toLowerCase()}`, () => make(k), { kind: 'primary' }),
+    k === 'user' && [button('Enrol a KMIP client', () => kmipClient()), button('Enrol a Vault client', () => vaultClient())]),
+    tabs('Kinds', Object.entries(kinds).map(([to, { plural }]) => [`#/identities/${to}`, plural]), `#/identities/${k}`), later(() => overview(k)));
 }
 
 /** @param {string} kind */
 async function overview(kind) {
   const { plural, name } = kinds[kind];
-  const { items, more } = await all(`List${plural}`, plural, kind === 'policy' ? { Scope: 'All' } : {});
+  const [{ items, more }, used] = await Promise.all([iamList(`List${plural}`, plural, kind === 'policy' ? { Scope: 'All' } : {}),
+    kind === 'user' ? usage(span(now() / 1000 - 60)).catch(() => null) : null]);
+  const calls = used && callBars(used.Callers ?? []);
   const rows = items.map((i) => {
     const label = i[`${name}Name`];
-    return [kind === 'policy' ? button(own(label), () => policy(i), { kind: 'link' }) : h('a', { href: `#/identities/${kind}/${encodeURIComponent(label)}` }, own(label)), h('code', null, own(i.Arn)), time(i.CreateDate)];
+    return [kind === 'policy' ? button(own(label), () => policy(i), { kind: 'link' })
+      : h('span', null, h('a', { href: `#/identities/${kind}/${encodeURIComponent(label)}` }, own(label)), i.Path === kmipPath && [' ', badge('KMIP')]),
+    ...calls ? [calls(i.Arn)] : [], h('code', { class: 'quiet' }, own(i.Arn)), day(i.CreateDate)];
   });
-  return card('', table(plural, ['Name', 'ARN', 'Created'], rows, `No ${plural.toLowerCase()} yet.`), more && notice(`The first ${items.length} are shown.`));
+  return card('', table(plural, ['Name', ...calls ? ['Calls today (UTC)'] : [], 'ARN', 'Created'], rows, `No ${plural.toLowerCase()} yet.`),
+    calls && items.length > 0 && h('small', null, 'Calls are shown for the busiest callers.'), more && notice(`The first ${items.length} are shown.`));
 }
 
 /** @param {any} p */
@@ -67,7 +68,7 @@ const documentField = (value) => field('Document', h('textarea', { name: 'docume
 /** @param {string} kind */
 async function make(kind) {
   const { name } = kinds[kind];
-  const trust = JSON.stringify({ Version: '2012-10-17', Statement: [{ Effect: 'Allow', Principal: { AWS: `arn:${node.partition}:iam::${current()?.account}:root` }, Action: 'sts:AssumeRole' }] }, null, 2);
+  const trust = JSON.stringify({ Version: '2012-10-17', Statement: [{ Effect: 'Allow', Principal: { AWS: rootOf(current()?.account ?? '') }, Action: 'sts:AssumeRole' }] }, null, 2);
   let made = '';
   await ask({
     title: `Create a ${name.toLowerCase()}`, act: 'Create', wide: kind === 'role' || kind === 'policy',
@@ -89,16 +90,20 @@ function detail(kind, id) {
   const who = { [`${name}Name`]: id };
   return h('div', null, h('a', { class: 'back', href: `#/identities/${kind}` }, `‹ ${plural}`), head(own(id), name, button('Delete', async () => {
     await ask({
-      title: `Delete ${id}?`, act: 'Delete', danger: true, body: h('p', null, 'First remove its access keys, groups and policies. Key policies and grants that name it stop working for good, even for a new one with the same name.'),
+      title: `Delete ${id}?`, act: 'Delete', danger: true, body: h('p', null, 'First remove its credentials, groups and policies. Key policies and grants that name it stop working permanently, even for a new one with the same name.'),
       submit: () => iam(`Delete${name}`, who),
     }) && location.assign(`#/identities/${kind}`);
   }, { kind: 'danger-text' })), later(async () => {
     const found = (await iam(`Get${name}`, who))[name];
-    return [h('div', { class: 'cards' }, card('About', facts([['ARN', copyable(found.Arn, 'the ARN')], ['Created', time(found.CreateDate)],
-      kind === 'role' && ['Last use', found.RoleLastUsed?.LastUsedDate ? relative(found.RoleLastUsed.LastUsedDate) : 'never in this region']]),
-      kind === 'role' && h('details', null, h('summary', null, 'Who may assume it'), h('pre', { tabindex: '0' }, pretty(found.AssumeRolePolicyDocument)))),
-    policies(name, who), kind === 'user' && accessKeys(who), kind === 'user' && groups(who), kind === 'group' && members(who)),
-    kind !== 'group' && card('Recent activity', h('a', { href: logAddress({ user: found.Arn }) }, 'Search it in the audit log'), events({ user: found.Arn }, 10))];
+    const keyring = kind === 'user' && keyringOf(found);
+    return [h('div', { class: 'split wide' }, policies(name, who), h('div', { class: 'stack' },
+      card('About', facts([['ARN', copyable(found.Arn, 'the ARN')], ['Created', time(found.CreateDate)], keyring ? ['Keyring', keyLink(keyring)] : null,
+        kind === 'role' && ['Last use', found.RoleLastUsed?.LastUsedDate ? relative(found.RoleLastUsed.LastUsedDate) : 'never in this region'],
+        kind === 'user' && ['Groups', groups(who)]]),
+      kind === 'role' && h('details', null, h('summary', null, 'Trust policy'), h('pre', { tabindex: '0' }, pretty(found.AssumeRolePolicyDocument)))),
+      kind === 'group' && members(who))),
+    kind === 'user' && credentials(found),
+    kind !== 'group' && cardWith('Recent activity', h('a', { href: logAddress({ user: found.Arn }) }, 'Search it in the audit log'), events({ user: found.Arn }, 10))];
   }));
 }
 
@@ -110,9 +115,9 @@ const managed = ({ PolicyName, PolicyArn }) => button(own(PolicyName), async () 
  * @param {Record<string, string>} who
  */
 async function ofGroups(who) {
-  const { items } = await all('ListGroupsForUser', 'Groups', who);
+  const { items } = await iamList('ListGroupsForUser', 'Groups', who);
   return (await Promise.all(items.map(async ({ GroupName }) => {
-    const [attached, inline] = await Promise.all([all('ListAttachedGroupPolicies', 'AttachedPolicies', { GroupName }), all('ListGroupPolicies', 'PolicyNames', { GroupName })]);
+    const [attached, inline] = await Promise.all([iamList('ListAttachedGroupPolicies', 'AttachedPolicies', { GroupName }), iamList('ListGroupPolicies', 'PolicyNames', { GroupName })]);
     return [...attached.items.map(managed), ...inline.items.map((name) => button(own(name), () => edit('Group', { GroupName }, name), { kind: 'link' }))]
       .map((link) => [link, ['Of the group ', h('a', { href: `#/identities/group/${encodeURIComponent(GroupName)}` }, own(GroupName))], '']);
   }))).flat();
@@ -122,17 +127,21 @@ async function ofGroups(who) {
  * @param {string} name of the kind
  * @param {Record<string, string>} who
  */
-const policies = (name, who) => card('Policies', later(async () => {
-  const [attached, inline] = await Promise.all([all(`ListAttached${name}Policies`, 'AttachedPolicies', who), all(`List${name}Policies`, 'PolicyNames', who)]);
+const policies = (name, who) => cardWith('Policies', [button('Attach a policy', async () => {
+  const { items } = await iamList('ListPolicies', 'Policies', { Scope: 'All' });
+  await ask({
+    title: 'Attach a policy', act: 'Attach', body: field('Policy', select('arn', items.map((p) => [p.Arn, p.PolicyName]))),
+    submit: (form) => iam(`Attach${name}Policy`, { ...who, PolicyArn: form.get('arn') }),
+  }) && refresh();
+}), button('Add an inline policy', () => edit(name, who, ''))], later(async () => {
+  const [attached, inline] = await Promise.all([iamList(`ListAttached${name}Policies`, 'AttachedPolicies', who), iamList(`List${name}Policies`, 'PolicyNames', who)]);
   const inherited = name === 'User' ? await ofGroups(who).catch((error) => (error.denied ? [['Hidden from you', 'Policies of groups', '']] : Promise.reject(error))) : [];
-  const rows = [...attached.items.map((p) => [managed(p), 'Managed policy', button('Detach', async () => { await iam(`Detach${name}Policy`, { ...who, PolicyArn: p.PolicyArn }); refresh(); }, { kind: 'danger-text', label: `Detach ${p.PolicyName}` })]),
-    ...inline.items.map((/** @type {string} */ PolicyName) => [button(own(PolicyName), () => edit(name, who, PolicyName), { kind: 'link' }), 'Inline policy',
-      button('Delete', async () => { await iam(`Delete${name}Policy`, { ...who, PolicyName }); refresh(); }, { kind: 'danger-text', label: `Delete ${PolicyName}` })]), ...inherited];
-  return [table('Policies', ['Policy', 'Kind', ''], rows, 'No policies: only key policies and grants that name it give it permissions.'), h('div', { class: 'actions' },
-    button('Attach a policy', async () => {
-      const { items } = await all('ListPolicies', 'Policies', { Scope: 'All' });
-      await ask({ title: 'Attach a policy', act: 'Attach', body: field('Policy', select('arn', items.map((p) => [p.Arn, p.PolicyName]))), submit: (form) => iam(`Attach${name}Policy`, { ...who, PolicyArn: form.get('arn') }) }) && refresh();
-    }), button('Add an inline policy', () => edit(name, who, '')))];
+  const effect = 'What it allows or denies no longer applies, at once.';
+  const rows = [...attached.items.map((p) => [managed(p), 'Managed policy',
+    removal('Detach', p.PolicyName, effect, () => iam(`Detach${name}Policy`, { ...who, PolicyArn: p.PolicyArn }))]),
+  ...inline.items.map((/** @type {string} */ PolicyName) => [button(own(PolicyName), () => edit(name, who, PolicyName), { kind: 'link' }), 'Inline policy',
+    removal('Delete', PolicyName, effect, () => iam(`Delete${name}Policy`, { ...who, PolicyName }))]), ...inherited];
+  return table('Policies', ['Policy', 'Kind', ''], rows, 'No policies: only key policies and grants that name it give it permissions.');
 }));
 
 /**
@@ -145,43 +154,23 @@ async function edit(name, who, PolicyName) {
   await ask({
     title: PolicyName || 'Add an inline policy', act: 'Save', wide: true, body: [field('Name', h('input', { name: 'name', required: true, value: PolicyName, readonly: Boolean(PolicyName), pattern: '[\\w+=,.@\\-]+' })), documentField(text)],
     submit: (form) => iam(`Put${name}Policy`, { ...who, PolicyName: form.get('name'), PolicyDocument: form.get('document') }),
-  }) && (say('The policy is in force.'), refresh());
+  }) && (say('The policy is saved.'), refresh());
 }
 
-/** The age in milliseconds from which on an access key should be replaced. */
-const old = 90 * 86_400_000;
-
 /** @param {Record<string, string>} who */
-const accessKeys = (who) => card('Access keys', later(async () => {
-  const { items } = await all('ListAccessKeys', 'AccessKeyMetadata', who);
-  const uses = await Promise.all(items.map(({ AccessKeyId }) => iam('GetAccessKeyLastUsed', { AccessKeyId })
-    .then(({ AccessKeyLastUsed: used }) => (used?.LastUsedDate ? relative(used.LastUsedDate) : 'never'))).map((use) => optional(use, 'iam:GetAccessKeyLastUsed')));
-  return [table('Access keys', ['Access key ID', 'Status', 'Created', 'Last use', ''], items.map((k, i) => [h('code', null, k.AccessKeyId), badge(k.Status, mood(k.Status)),
-    h('span', null, relative(k.CreateDate), Date.now() - millis(k.CreateDate) > old && [' ', badge('replace it', 'warn')]), uses[i], h('span', { class: 'actions' },
-      button(k.Status === 'Active' ? 'Deactivate' : 'Activate', async () => { await iam('UpdateAccessKey', { ...who, AccessKeyId: k.AccessKeyId, Status: k.Status === 'Active' ? 'Inactive' : 'Active' }); refresh(); }),
-      button('Delete', async () => {
-        await ask({ title: 'Delete this access key?', act: 'Delete', danger: true, body: h('p', null, 'Programs that sign with it are refused at once.'), submit: () => iam('DeleteAccessKey', { ...who, AccessKeyId: k.AccessKeyId }) }) && refresh();
-      }, { kind: 'danger-text', label: `Delete the access key ${k.AccessKeyId}` }))])), button('Create an access key', async () => {
-    const { AccessKey: k } = await iam('CreateAccessKey', who);
-    refresh();
-    show('The new access key', notice('The secret is shown this once. Copy it now.'), facts([['Access key ID', copyable(k.AccessKeyId, 'the access key ID')], ['Secret access key', copyable(k.SecretAccessKey, 'the secret')]]));
-  })];
-}));
-
-/** @param {Record<string, string>} who */
-const groups = (who) => card('Groups', later(async () => {
-  const { items } = await all('ListGroupsForUser', 'Groups', who);
-  return [table('Groups', ['Group', ''], items.map((g) => [h('a', { href: `#/identities/group/${encodeURIComponent(g.GroupName)}` }, own(g.GroupName)),
-    button('Leave', async () => { await iam('RemoveUserFromGroup', { ...who, GroupName: g.GroupName }); refresh(); }, { kind: 'danger-text', label: `Leave ${g.GroupName}` })]), 'In no group.'),
+const groups = (who) => later(async () => {
+  const { items } = await iamList('ListGroupsForUser', 'Groups', who);
+  return [items.map(({ GroupName }) => h('div', { class: 'actions' }, h('a', { href: `#/identities/group/${encodeURIComponent(GroupName)}` }, own(GroupName)),
+    button('×', async () => { await iam('RemoveUserFromGroup', { ...who, GroupName }); refresh(); }, { kind: 'link', label: `Leave ${GroupName}` }))),
   button('Add to a group', async () => {
-    const found = await all('ListGroups', 'Groups');
+    const found = await iamList('ListGroups', 'Groups');
     if (!found.items.length) throw new Error('There is no group yet. Create one first.');
     await ask({ title: 'Add to a group', act: 'Add', body: field('Group', select('group', found.items.map((g) => [g.GroupName, g.GroupName]))), submit: (form) => iam('AddUserToGroup', { ...who, GroupName: form.get('group') }) }) && refresh();
-  })];
-}));
+  }, { kind: 'link' })];
+});
 
 /** @param {Record<string, string>} who */
 const members = (who) => card('Members', later(async () => {
-  const { items } = await all('GetGroup', 'Users', who);
-  return table('Members', ['User'], items.map((u) => [h('a', { href: `#/identities/user/${encodeURIComponent(u.UserName)}` }, own(u.UserName))]), 'Nobody yet.');
+  const { items } = await iamList('GetGroup', 'Users', who);
+  return table('Members', ['User'], items.map((u) => [h('a', { href: userAddress(u.UserName) }, own(u.UserName))]), 'Nobody yet.');
 }));

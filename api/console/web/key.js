@@ -1,6 +1,6 @@
 // One key: what it is, who can use it, and everything that can be done with it.
 
-import { kms, pages } from './client.js';
+import { kms, kmsList } from './client.js';
 import { fill, h, own } from './dom.js';
 import { access } from './access.js';
 import { aliasName, number, relative, time, word } from './format.js';
@@ -10,9 +10,10 @@ import { editor } from './editor.js';
 import { events } from './events.js';
 import { material, missing } from './material.js';
 import { pick } from './policy.js';
-import { regions } from './regions.js';
+import { regionLink, regions } from './regions.js';
+import { secrets } from './secrets.js';
 import { canTry, commands, tryIt } from './tryit.js';
-import { ask, badge, button, card, copyable, facts, field, head, later, mood, notice, optional, refresh, say, table, tabs, tick } from './ui.js';
+import { ask, badge, button, card, cardWith, copyable, facts, field, head, later, mood, notice, optional, refresh, removal, say, table, tabs, tick } from './ui.js';
 import { callBy, logAddress, usage, usageCards } from './usage.js';
 
 /**
@@ -66,41 +67,40 @@ async function change(operation, input, done) {
 }
 
 /** @param {string} KeyId */
-const aliasesOf = (KeyId) => pages(async (Marker) => {
-  const out = await kms('ListAliases', { KeyId, Marker });
-  return { items: out.Aliases, next: out.NextMarker };
-}, 1000).then(({ items }) => /** @type {Array<{AliasName: string, LastUpdatedDate: number}>} */ (items));
+const aliasesOf = (KeyId) => kmsList('ListAliases', 'Aliases', { KeyId }, 1000).then(({ items }) => /** @type {Array<{AliasName: string, LastUpdatedDate: number}>} */ (items));
 
-/** @type {Record<string, {text: string, when?: (key: Metadata) => boolean, view: (key: Metadata, alias: string) => Node}>} */
+/** @type {Record<string, {text: string, when?: (key: Metadata, secrets: number) => boolean, view: (key: Metadata, alias: string, secrets?: number) => Node}>} */
 const parts = {
   '': { text: 'Overview', view: overview },
   access: { text: 'Access', view: access },
   policy: { text: 'Key policy', view: editor },
   try: { text: 'Try it', when: canTry, view: tryIt },
   grants: { text: 'Grants', view: grants },
+  secrets: { text: 'Secrets', when: (_, n) => n > 0, view: secrets },
   aliases: { text: 'Aliases', view: aliases },
   tags: { text: 'Tags', view: tags },
   rotation: { text: 'Rotation', when: (k) => k.KeySpec === 'SYMMETRIC_DEFAULT' && k.Origin === 'AWS_KMS', view: rotation },
   material: { text: 'Key material', when: (k) => k.Origin === 'EXTERNAL', view: material },
   public: { text: 'Public key', when: (k) => !/^(SYMMETRIC|HMAC)/.test(k.KeySpec), view: publicKey },
   regions: { text: 'Regions', when: (k) => k.MultiRegion, view: regions },
-  activity: { text: 'Activity', view: (k) => card('Recent calls', h('a', { href: logAddress({ key: k.KeyId }) }, 'Search them in the audit log'), events({ key: k.KeyId })) },
+  activity: { text: 'Activity', view: (k) => cardWith('Recent calls', h('a', { href: logAddress({ key: k.KeyId }) }, 'Search them in the audit log'), events({ key: k.KeyId })) },
 };
 
 /** @type {import('./main.js').Page} */
 export const key = ([id, part = '']) => later(async () => {
-  const [{ KeyMetadata }, names] = await Promise.all([kms('DescribeKey', { KeyId: id }), aliasesOf(id).catch(() => null)]);
+  const [{ KeyMetadata }, names, held] = await Promise.all([kms('DescribeKey', { KeyId: id }), aliasesOf(id).catch(() => null),
+    kms('GetKeyLastUsage', { KeyId: id }).then((u) => Number(u.SecretCount ?? 0), () => undefined)]);
   /** @type {Metadata} */
   const k = KeyMetadata;
   const name = names?.[0] ? aliasName(names[0].AliasName) : '';
-  const entries = Object.entries(parts).filter(([, p]) => !p.when || p.when(k));
+  const entries = Object.entries(parts).filter(([to, p]) => to === part || !p.when || p.when(k, held ?? 0));
   const here = Object.hasOwn(parts, part) ? part : '';
   /** @param {string} to */
   const address = (to) => `#/key/${k.KeyId}${to && `/${to}`}`;
   return [h('a', { class: 'back', href: '#/keys' }, '‹ Keys'),
     head(name ? own(name) : names ? 'Key without an alias' : `Key ${k.KeyId.slice(0, 8)}`, [badge(word(k.KeyState), mood(k.KeyState)), ' ', copyable(k.KeyId, 'the key ID'), !names && ' Its aliases are hidden from you.'], actions(k, name || k.KeyId)),
     k.DeletionDate && h('div', { class: 'notice bad' }, 'This key will be deleted ', relative(k.DeletionDate), ', on ', time(k.DeletionDate), '. What it has encrypted can never be read after that.', stillCalled(k)),
-    tabs('Parts of the key', entries.map(([to, p]) => [address(to), p.text]), address(here)), parts[here].view(k, name)];
+    tabs('Parts of the key', entries.map(([to, p]) => [address(to), p.text]), address(here)), parts[here].view(k, name, held)];
 });
 
 /**
@@ -145,8 +145,9 @@ const asked = (operation, { KeyId }, view) => later(() => optional(kms(operation
 /**
  * @param {Metadata} k
  * @param {string} alias
+ * @param {number} [held] the number of its secrets
  */
-function overview(k, alias) {
+function overview(k, alias, held) {
   const algorithms = k.EncryptionAlgorithms ?? k.SigningAlgorithms ?? k.MacAlgorithms ?? k.KeyAgreementAlgorithms ?? k.EncapsulationAlgorithms ?? [];
   const { chart, what, who } = usageCards(k.KeyId);
   const set = k.MultiRegionConfiguration;
@@ -160,9 +161,10 @@ function overview(k, alias) {
     }, { kind: 'link' }),
     facts([['Last use', later(() => optional(lastUse(k.KeyId), 'kms:GetKeyLastUsage'))], ['Created', time(k.CreationDate)],
     ['Usage', word(k.KeyUsage)], ['Key spec', word(k.KeySpec)], ['Origin', word(k.Origin)],
-    parts.rotation.when?.(k) && ['Rotation', asked('GetKeyRotationStatus', k, (r) => (r.KeyRotationEnabled ? `Every ${r.RotationPeriodInDays} days${r.NextRotationDate ? `, next ${relative(r.NextRotationDate)}` : ''}` : 'Off'))],
+    parts.rotation.when?.(k, 0) && ['Rotation', asked('GetKeyRotationStatus', k, (r) => (r.KeyRotationEnabled ? `Every ${r.RotationPeriodInDays} days${r.NextRotationDate ? `, next ${relative(r.NextRotationDate)}` : ''}` : 'Off'))],
     ['Tags', asked('ListResourceTags', k, ({ Tags }) => (Tags.length ? h('span', { class: 'badges' }, Tags.map((/** @type {any} */ t) => h('span', { class: 'badge' }, own(t.TagKey), ' = ', own(t.TagValue)))) : 'None'))],
-    ['Regions', set ? [set.PrimaryKey, ...set.ReplicaKeys].map((r, i) => h('div', null, own(r.Region), i === 0 && ' (primary)')) : 'Only this one'],
+    held ? ['Secrets', h('a', { href: `#/key/${k.KeyId}/secrets` }, number(held))] : null,
+    ['Regions', set ? [set.PrimaryKey, ...set.ReplicaKeys].map((r, i) => h('div', null, regionLink(r.Region, `#/key/${k.KeyId}`), i === 0 && ' (primary)')) : 'Only this one'],
     k.CustomKeyStoreId !== undefined && ['Key store', h('a', { href: '#/stores' }, k.CustomKeyStoreId)], k.XksKeyConfiguration !== undefined && ['External key', own(k.XksKeyConfiguration.Id)],
     k.ValidTo !== undefined && ['Material expires', time(k.ValidTo)], ['Algorithms', algorithms.join(', ')], ['ARN', copyable(k.Arn, 'the ARN')]]),
   k.KeyState === 'PendingImport' && missing(k)));
@@ -172,9 +174,7 @@ function overview(k, alias) {
 function aliases(k) {
   return later(async () => card('Aliases', h('p', { class: 'quiet' }, 'Names that programs use instead of the key ID.'),
     table('Aliases', ['Alias', 'Changed', ''], (await aliasesOf(k.KeyId)).map((a) => [own(a.AliasName), time(a.LastUpdatedDate),
-      button('Delete', async () => {
-        await ask({ title: 'Delete this alias?', act: 'Delete', danger: true, body: h('p', null, 'Programs that use ', own(a.AliasName), ' will not find the key any more. The key itself stays.'), submit: () => kms('DeleteAlias', { AliasName: a.AliasName }) }) && refresh();
-      }, { kind: 'danger-text', label: `Delete ${a.AliasName}` })])),
+      removal('Delete', a.AliasName, 'Programs that use this alias will not find the key any more. The key itself stays.', () => kms('DeleteAlias', { AliasName: a.AliasName }))])),
     button('Add an alias', async () => {
       const input = h('input', { name: 'name', required: true, maxlength: '250', pattern: '[a-zA-Z0-9\\/_\\-]+', spellcheck: 'false' });
       await ask({ title: 'Add an alias', act: 'Add', body: field('Alias', input, 'Letters, digits, / _ and -'), submit: (form) => kms('CreateAlias', { AliasName: `alias/${form.get('name')}`, TargetKeyId: k.KeyId }) }) && refresh();
@@ -199,7 +199,7 @@ function tags(k) {
     return card('Tags', h('p', { class: 'quiet' }, 'Policies can allow access by tags: anyone who may change the tags may change who uses the key.'),
       table('Tags', ['Key', 'Value', ''], Tags.map((/** @type {{TagKey: string, TagValue: string}} */ t) => [own(t.TagKey), own(t.TagValue), h('span', { class: 'actions' },
         button('Edit', () => edit(t.TagKey, t.TagValue), { label: `Edit ${t.TagKey}` }),
-        button('Remove', () => change('UntagResource', { KeyId: k.KeyId, TagKeys: [t.TagKey] }, 'The tag is gone.'), { kind: 'danger-text', label: `Remove ${t.TagKey}` }))])),
+        button('Remove', () => change('UntagResource', { KeyId: k.KeyId, TagKeys: [t.TagKey] }, 'The tag is removed.'), { kind: 'danger-text', label: `Remove ${t.TagKey}` }))])),
       button('Add a tag', () => edit('', '')));
   });
 }
@@ -210,10 +210,7 @@ const onDemand = 25;
 /** @param {Metadata} k */
 function rotation(k) {
   return later(async () => {
-    const [status, done] = await Promise.all([kms('GetKeyRotationStatus', { KeyId: k.KeyId }), pages(async (Marker) => {
-      const out = await kms('ListKeyRotations', { KeyId: k.KeyId, Marker });
-      return { items: out.Rotations, next: out.NextMarker };
-    }, 500)]);
+    const [status, done] = await Promise.all([kms('GetKeyRotationStatus', { KeyId: k.KeyId }), kmsList('ListKeyRotations', 'Rotations', { KeyId: k.KeyId }, 500)]);
     const left = onDemand - done.items.filter((r) => r.RotationType === 'ON_DEMAND').length;
     const days = h('input', { name: 'days', type: 'number', min: '90', max: '2560', value: String(status.RotationPeriodInDays ?? 365), required: true });
     return h('div', { class: 'cards' }, card('Automatic rotation', h('p', { class: 'quiet' }, 'New material encrypts from then on; what older material has encrypted stays readable.'),
@@ -239,21 +236,19 @@ function publicKey(k) {
   });
 }
 
+/** @param {any} grant @returns {string} */
+const grantee = (grant) => grant.GranteePrincipal ?? grant.GranteeServicePrincipal;
+
 /** @param {Metadata} k */
 function grants(k) {
   const place = h('div');
   const operations = { ENCRYPT_DECRYPT: ['Encrypt', 'Decrypt', 'GenerateDataKey', 'ReEncryptFrom', 'ReEncryptTo'], SIGN_VERIFY: ['Sign', 'Verify', 'GetPublicKey'], GENERATE_VERIFY_MAC: ['GenerateMac', 'VerifyMac'], KEY_AGREEMENT: ['DeriveSharedSecret', 'GetPublicKey'] }[k.KeyUsage] ?? [];
   const offered = [...operations.filter((o) => o !== 'GenerateDataKey' || k.KeySpec === 'SYMMETRIC_DEFAULT'), 'DescribeKey'];
   fill(place, later(async () => {
-    const { items, more } = await pages(async (Marker) => {
-      const out = await kms('ListGrants', { KeyId: k.KeyId, Marker });
-      return { items: out.Grants, next: out.NextMarker };
-    }, 200);
-    return [table('Grants', ['To', 'Operations', 'Since', ''], items.map((g) => [h('span', null, own(g.GranteePrincipal), g.Name && h('div', { class: 'quiet' }, own(g.Name))),
+    const { items, more } = await kmsList('ListGrants', 'Grants', { KeyId: k.KeyId }, 200);
+    return [table('Grants', ['To', 'Operations', 'Since', ''], items.map((g) => [h('span', null, own(grantee(g)), g.Name && h('div', { class: 'quiet' }, own(g.Name))),
       h('span', null, g.Operations.join(', '), g.Constraints && h('div', { class: 'quiet' }, 'only with ', own(JSON.stringify(Object.values(g.Constraints)[0])))), time(g.CreationDate),
-      button('Revoke', async () => {
-        await ask({ title: 'Revoke this grant?', act: 'Revoke', danger: true, body: h('p', null, own(g.GranteePrincipal), ' loses at once what the grant allows.'), submit: () => kms('RevokeGrant', { KeyId: k.KeyId, GrantId: g.GrantId }) }) && refresh();
-      }, { kind: 'danger-text', label: `Revoke the grant to ${g.GranteePrincipal}` })])), more && notice('The first 200 are shown.')];
+      removal('Revoke', `the grant to ${grantee(g)}`, 'The grantee loses at once what the grant allows.', () => kms('RevokeGrant', { KeyId: k.KeyId, GrantId: g.GrantId }))])), more && notice('The first 200 are shown.')];
   }));
   return card('Grants', h('p', { class: 'quiet' }, 'Permissions for one principal each, in addition to the policies. Programs usually create them, but you can too.'), place, button('Create a grant', async () => {
     await ask({

@@ -5,7 +5,7 @@ import { cell, pageOf, settings, shownColumns, wraps } from './columns.js';
 import { scheduleDeletion } from './deletion.js';
 import { fill, h, own } from './dom.js';
 import { aliasName, number } from './format.js';
-import { button, explain, field, head, later, say, select, tabs } from './ui.js';
+import { afterTyping, ask, button, explain, field, head, later, say, select, tabs } from './ui.js';
 
 /** @typedef {import('./key.js').FoundKey} FoundKey */
 
@@ -53,10 +53,7 @@ async function page(search, marker) {
   return { found: /** @type {FoundKey[]} */ (items), next: marker, count };
 }
 
-/**
- * Shows the list with another search, without leaving the page.
- * @param {URLSearchParams} query
- */
+/** @param {URLSearchParams} query */
 const address = (query) => `#/keys${[...query].length ? `?${query}` : ''}`;
 
 /** @type {import('./main.js').Page} */
@@ -68,11 +65,9 @@ export function keys(_, query) {
     h('details', { open: filters.some(([name]) => query.get(name)) || Boolean(query.get('tag')) }, h('summary', null, 'Filters'),
       h('div', { class: 'filters', onchange: change }, filters.map(([name, label, values]) => field(label, select(name, [['', 'All'], ...values], query.get(name) ?? ''))),
         field('Tag', tag), field('Which must match', select('any', [['', 'All of these'], ['1', 'One of these']], query.get('any') ?? '')))));
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  let waiting;
-  text.addEventListener('input', () => { clearTimeout(waiting); waiting = setTimeout(change, 250); });
+  afterTyping(text, change);
   function change() {
-    clearTimeout(waiting);
+    if (!form.isConnected) return; // the address is another page's by now
     const next = new URLSearchParams();
     for (const [name, value] of new FormData(form)) if (value) next.set(name, String(value).trim());
     for (const name of ['sort', 'down', ...linked]) if (query.get(name)) next.set(name, query.get(name) ?? '');
@@ -178,7 +173,10 @@ function bulk(ids, again) {
     again();
   };
   return [h('strong', null, `${ids.length} chosen`),
-    button('Enable', () => forAll('EnableKey', 'enabled')), button('Disable', () => forAll('DisableKey', 'disabled')),
+    button('Enable', () => forAll('EnableKey', 'enabled')), button('Disable', () => ask({
+      title: `Disable ${what}?`, act: 'Disable', danger: true, submit: () => forAll('DisableKey', 'disabled'),
+      body: h('p', null, 'Programs that use a disabled key are refused until you enable it again.'),
+    })),
     button('Schedule deletion', () => scheduleDeletion(ids, what, (input) => forAll('ScheduleKeyDeletion', 'will be deleted', input)), { kind: 'danger-text' }),
     button('Cancel deletion', () => forAll('CancelKeyDeletion', 'kept, and disabled until you enable them'))];
 }

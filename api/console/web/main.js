@@ -12,6 +12,7 @@ import { forgetNames } from './names.js';
 import { leaveFor, returned } from './oidc.js';
 import { overview } from './overview.js';
 import { region } from './region.js';
+import { regionSwitch } from './regions.js';
 import { like, liked } from './saved.js';
 import { search } from './search.js';
 import { stores } from './stores.js';
@@ -45,7 +46,7 @@ function frame() {
   fill(app, h('a', { class: 'skip', href: '#main', onclick(/** @type {Event} */ event) { event.preventDefault(); focusTitle(); } }, 'Skip to the page'),
     h('header', { class: 'top' },
       h('a', { class: 'brand', href: '#/overview' }, h('img', { src: 'icon.svg', alt: '', width: 28, height: 28 }), 'Trent'),
-      h('span', { class: 'where' }, client.node.region),
+      regionSwitch(),
       h('button', { type: 'button', class: 'find', 'aria-label': 'Search everything', 'aria-keyshortcuts': '/ Control+K', onclick: find }, icon('search'), h('span', null, 'Search'), h('kbd', null, '/')),
       h('span', { class: 'who', title: who.arn }, own(who.arn.replace(/^.*:(?:assumed-role\/)?/, '')), h('small', null, who.account)),
       h('button', { type: 'button', class: 'plain', 'aria-label': 'Sign out', title: 'Sign out', onclick: async () => await discard() && client.signOut('You are signed out.') }, icon('out'))),
@@ -62,30 +63,41 @@ addEventListener('keydown', (event) => {
   find();
 });
 
+/** Whether the page's title gets the focus as soon as it is there. */
+let titleAwaited = false;
+
 function focusTitle() {
-  main.querySelector('h1')?.focus({ preventScroll: true });
+  const title = main.querySelector('h1');
+  titleAwaited = !title;
+  title?.focus({ preventScroll: true });
 }
 
 /** @type {Element | null} */
 let focused = null;
 let focusedAt = '';
-addEventListener('focusin', () => { [focused, focusedAt] = [document.activeElement, location.hash]; });
+addEventListener('focusin', () => { [focused, focusedAt] = [document.activeElement, location.hash]; titleAwaited = false; });
 
 // When the element with the focus is redrawn, its successor gets the focus, or else the page's title.
 new MutationObserver(() => {
+  if (titleAwaited) focusTitle();
   if (!focused || focused.isConnected || document.activeElement !== document.body) return;
   const old = focused;
-  const successor = focusedAt === location.hash && [...main.querySelectorAll('a, button')].find((e) => e.textContent === old.textContent && e.ariaLabel === old.ariaLabel);
+  const successor = focusedAt === location.hash && [...main.querySelectorAll('a, button, summary')].find((e) => e.textContent === old.textContent && e.ariaLabel === old.ariaLabel);
   if (successor instanceof HTMLElement) successor.focus({ preventScroll: true });
   else focusTitle();
 }).observe(document.body, { childList: true, subtree: true });
 
 let [shown, address] = ['', ''];
 
+/** @param {string} part of an address, which may have been cut short */
+function decoded(part) {
+  try { return decodeURIComponent(part); } catch { return part; }
+}
+
 function go() {
   if (!client.current()) return;
   const [path, query = ''] = location.hash.replace(/^#\/?/, '').split('?');
-  const [name, ...parts] = path.split('/').map(decodeURIComponent);
+  const [name, ...parts] = path.split('/').map(decoded);
   const route = Object.hasOwn(routes, name) ? routes[name] : routes.overview;
   document.querySelectorAll('dialog').forEach((dialog) => location.hash !== address && dialog.close());
   address = location.hash;
@@ -103,7 +115,7 @@ function go() {
 }
 
 /** @param {string} [reason] */
-function door(reason) {
+function signInPage(reason) {
   document.title = 'Sign in – Trent';
   document.querySelectorAll('dialog').forEach((dialog) => dialog.close());
   shown = '';
@@ -135,8 +147,8 @@ function door(reason) {
       leaveFor(number).catch((error) => fill(problem, alert(error)));
     },
   }, h('span', null, 'Sign in with ', own(name))));
-  fill(app, h('main', { class: 'door' }, h('img', { src: 'icon.svg', alt: '', width: 48, height: 48 }), h('h1', null, 'Sign in to Trent'),
-    h('p', null, `Region ${client.node.region}`), problem, ways, ways.length ? h('details', null, h('summary', null, 'With an access key'), form) : form,
+  fill(app, h('main', { class: 'sign-in' }, h('img', { src: 'icon.svg', alt: '', width: 48, height: 48 }), h('h1', null, 'Sign in to Trent'),
+    h('div', { class: 'actions' }, 'Region', regionSwitch()), problem, ways, ways.length ? h('details', null, h('summary', null, 'With an access key'), form) : form,
     h('p', { class: 'fine' }, 'You stay signed in, in all tabs of this browser, for up to an hour. On a shared computer, sign out when you leave.'),
     client.node.tokens && h('p', { class: 'fine' }, 'trent dev prints an address that signs you in; the keys are in env.sh in its data directory.')));
   (ways[0] ?? id).focus();
@@ -179,17 +191,17 @@ async function start() {
     client.checkBrowser();
     if (token) await client.signInByToken(token);
     else if (!await returned()) {
-      if (!await client.resume()) return door();
+      if (!await client.resume()) return signInPage();
       if (away()) return endIdle();
     }
     return enter();
   } catch (error) {
-    door();
-    return app.querySelector('h1 + p')?.after(alert(error));
+    signInPage();
+    return app.querySelector('h1 + div')?.after(alert(error));
   }
 }
 
-client.whenEnded(door);
+client.whenEnded(signInPage);
 for (const event of ['pointerdown', 'keydown', 'wheel', 'touchstart']) addEventListener(event, awake, { passive: true });
 addEventListener('hashchange', () => {
   if (/^#token=/.test(location.hash)) start();

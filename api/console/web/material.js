@@ -1,6 +1,6 @@
 // The material of keys that users import.
 
-import { kms, pages } from './client.js';
+import { kms, kmsList } from './client.js';
 import { h, own } from './dom.js';
 import { relative, time } from './format.js';
 import { ask, badge, button, card, field, later, notice, refresh, say, select, table } from './ui.js';
@@ -21,10 +21,7 @@ import { fromBase64, lengths, readMaterial, toBase64, wrap } from './wrap.js';
  * All material that a key has or had.
  * @param {string} KeyId
  */
-const materialsOf = (KeyId) => pages(async (Marker) => {
-  const out = await kms('ListKeyRotations', { KeyId, IncludeKeyMaterial: 'ALL_KEY_MATERIAL', Marker });
-  return { items: out.Rotations, next: out.NextMarker };
-}, 500).then(({ items }) => /** @type {Material[]} */ (items));
+const materialsOf = (KeyId) => kmsList('ListKeyRotations', 'Rotations', { KeyId, IncludeKeyMaterial: 'ALL_KEY_MATERIAL' }, 500).then(({ items }) => /** @type {Material[]} */ (items));
 
 /** @type {Record<string, string>} */
 const roles = {

@@ -35,6 +35,9 @@ export function keyLink(key) {
   return link;
 }
 
+/** @param {string} name */
+export const userAddress = (name) => `#/identities/user/${encodeURIComponent(name)}`;
+
 /**
  * A link to a user or role of this account; only the name for anybody else.
  * @param {string} arn

@@ -1,6 +1,6 @@
 // The first page: what needs attention, and how the account is used.
 
-import { current, kms, node, operator } from './client.js';
+import { current, isOperator, kms, node, operator } from './client.js';
 import { attention } from './attention.js';
 import { ranking } from './chart.js';
 import { fill, h, own } from './dom.js';
@@ -19,11 +19,15 @@ export function overview() {
   const start = h('div');
   found.then(({ KeyCount }) => KeyCount === 0 && fill(start, firstSteps()), () => {}); // the card Keys shows the error
   const side = h('div', { class: 'stack' }, card('Keys', later(() => optional(found.then(census), 'kms:ListKeys and kms:ListAliases'))));
-  Promise.all(['/v1/status', '/v1/members'].map(operator)).then(([status, members]) => side.append(card('Region',
-    h('ul', { class: 'nodes' }, members.map((/** @type {any} */ m) => h('li', null, h('a', { href: '#/region' }, own(m.address === m.id ? `Node ${m.id.slice(0, 8)}` : m.address)), nodeState(m)))),
-    risks(status))), () => {}); // for operators only; Needs attention reports other errors
+  isOperator().then((is) => is && side.append(card('Region', later(nodes))));
   return h('div', null, head('Overview', null, h('a', { class: 'button primary', href: '#/create' }, 'Create a key')),
     h('div', { class: 'split' }, h('div', { class: 'stack' }, start, attention(), chart, h('div', { class: 'cards small' }, what, who)), side));
+}
+
+async function nodes() {
+  const [status, members] = await Promise.all(['/v1/status', '/v1/members'].map(operator));
+  return [h('ul', { class: 'nodes' }, members.map((/** @type {any} */ m) =>
+    h('li', null, h('a', { href: '#/region' }, own(m.address === m.id ? `Node ${m.id.slice(0, 8)}` : m.address)), nodeState(m)))), risks(status)];
 }
 
 const firstSteps = () => card('No keys yet',

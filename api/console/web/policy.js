@@ -1,16 +1,15 @@
 // The key policy that the console writes: administrators and users, in the form of AWS's console.
 
-import { iam, node, pages } from './client.js';
+import { iamList, node } from './client.js';
 import { h, own } from './dom.js';
 import { field, later, tick } from './ui.js';
-import { list } from './xml.js';
 
 /** The account's first 1,000 users and roles. */
 export async function principals() {
-  const [users, roles] = await Promise.all([['User', 'user'], ['Role', 'role']].map(([type, kind]) => pages(async (Marker) => {
-    const out = await iam(`List${type}s`, { Marker, MaxItems: 250 });
-    return { items: list(out[`${type}s`]).map((i) => ({ name: i[`${type}Name`], arn: i.Arn, kind })), next: out.IsTruncated === 'true' ? out.Marker : undefined };
-  }, 500)));
+  const [users, roles] = await Promise.all(['User', 'Role'].map(async (type) => {
+    const { items, more } = await iamList(`List${type}s`, `${type}s`, {}, 500);
+    return { items: items.map((i) => ({ name: i[`${type}Name`], arn: i.Arn, kind: type.toLowerCase() })), more };
+  }));
   return { items: /** @type {Array<{name: string, arn: string, kind: string}>} */ ([...users.items, ...roles.items]), more: users.more || roles.more };
 }
 

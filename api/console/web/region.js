@@ -3,6 +3,7 @@
 import { node, now, operator } from './client.js';
 import { h, own } from './dom.js';
 import { day, number, relative, size, time } from './format.js';
+import { regionLink } from './regions.js';
 import { badge, card, command, copyable, facts, head, later, notice, table } from './ui.js';
 
 /** @typedef {import('./dom.js').Child} Child */
@@ -25,11 +26,12 @@ export const region = () => h('div', null, head('Region', `${node.region}, serve
   const [status, members, { nodes, silent = {} }] = await Promise.all(['/v1/status', '/v1/members', '/v1/nodes'].map(operator));
   /** @type {Map<string, Told>} */
   const told = new Map(nodes.map((/** @type {Told} */ n) => [n.id, n]));
+  // A single node of trent dev has no cluster port.
+  const alone = Boolean(node.socket) && members.length === 1 && Object.keys(node.regions ?? {}).length < 2;
   return [
     summary(members, problemsOf(members, { nodes, silent })),
     card('Nodes', table('Nodes', ['Node', 'Role', 'Behind by', 'HSM', 'Free space', 'Version'], members.map((/** @type {any} */ m) => row(m, told.get(m.id), status))),
-      // A single node of trent dev has no cluster port.
-      !(node.socket && members.length === 1) && commands(['Let another node join', 'trent operator join-token create'], ['Hand leadership to another node', 'trent operator step-down'], ['Remove a node for good', 'trent operator remove NODE']),
+      !alone && commands(['Let another node join', 'trent operator join-token create'], ['Transfer leadership', 'trent operator step-down'], ['Remove a node', 'trent operator remove NODE']),
       commands(['Collect the information for a bug report', 'trent operator debug bundle FILE.tar.gz'])),
     h('div', { class: 'cards' }, card('Before production', risks(status, true)),
       part('Domain key', '/v1/recovery-keys', (keys) => [facts([
@@ -40,8 +42,8 @@ export const region = () => h('div', null, head('Region', `${node.region}, serve
       part('Quotas', '/v1/quotas?use=1', (q) => [table('Quotas', ['Quota', 'Most in use', 'Limit'], q.Quotas.map((/** @type {any} */ x) => [own(x.QuotaName), used(x), number(x.Value)])),
         commands(['Change one', 'trent operator quotas set NAME VALUE'])]),
       part('Other regions', '/v1/regions', (all) => [table('Other regions', ['Region', 'State', 'Last contact', 'Shared keys'], all.filter((/** @type {any} */ r) => r.state !== 'self').map((/** @type {any} */ r) => [
-        own(r.region), badge(r.reachable ? r.state : `${r.state}, unreachable`, r.reachable ? 'good' : 'bad'), [r.lastContact ? relative(r.lastContact) : 'never', r.lagSeconds >= 1 && h('div', { class: 'quiet' }, `${number(Math.round(r.lagSeconds))} s behind`)], number(r.keysShared)]), 'This region stands alone.'),
-      commands(['Federate with another region', 'trent operator region token create REGION'])]))];
+        regionLink(r.region, '#/region'), badge(r.reachable ? r.state : `${r.state}, unreachable`, r.reachable ? 'good' : 'bad'), [r.lastContact ? relative(r.lastContact) : 'never', r.lagSeconds >= 1 && h('div', { class: 'quiet' }, `${number(Math.round(r.lagSeconds))} s behind`)], number(r.keysShared)]), 'This region stands alone.'),
+      !alone && commands(['Federate with another region', 'trent operator region token create REGION'])]))];
 }));
 
 /** @param {Array<[string, string]>} all what it does, and the line */
@@ -54,7 +56,7 @@ const commands = (...all) => h('div', { class: 'commands' }, all.map(([does, lin
  * @param {(answer: any) => Child} view
  */
 const part = (title, path, view) => card(title, later(() => operator(path).then(view, (error) => {
-  if (/no cluster block/.test(error.message)) return h('p', { class: 'none' }, 'None: this node has no cluster block in its configuration.');
+  if (/no cluster block/.test(error.message)) return h('p', { class: 'none' }, node.socket ? 'None. To try several, start trent dev with --regions us-east-1,eu-west-1.' : 'None: this node has no cluster block in its configuration.');
   throw error;
 })));
 

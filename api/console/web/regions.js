@@ -1,16 +1,55 @@
-// The regions of a multi-Region key.
+// Other regions: the switch to their consoles, and the regions of a multi-Region key.
 
-import { kms, node, operator } from './client.js';
-import { h, own } from './dom.js';
+import { isOperator, kms, node, operator } from './client.js';
+import { fill, h, own } from './dom.js';
 import { ask, badge, button, card, copyable, field, later, refresh, say, select, table, tick } from './ui.js';
 
 /** @typedef {import('./key.js').Metadata} Metadata */
 
 /**
- * The regions that this one is federated with, for users who may see them.
+ * The name of a region, as a link to its console if that is known. Each region has a session of its own.
+ * @param {string} name
+ * @param {string} [page]
+ */
+export function regionLink(name, page = '') {
+  const address = name !== node.region && node.regions?.[name];
+  return address ? h('a', { href: new URL(`/console/${page}`, address).href }, own(name)) : own(name);
+}
+
+const linked = () => Object.keys(node.regions ?? {}).filter((name) => name !== node.region);
+
+/** This page in another region. Only multi-Region keys have their ID there too. */
+const samePage = () => (/^#\/key\/(?!mrk-)/.test(location.hash) ? '#/keys' : location.hash.split('?')[0]);
+
+/** The name of this region, which opens a list of the others. */
+export function regionSwitch() {
+  if (!linked().length) return h('span', { class: 'where' }, node.region);
+  const others = h('ul', { class: 'hits' });
+  const summary = h('summary', {
+    class: 'where', 'aria-label': `Switch region: ${node.region}`,
+    onclick: () => fill(others, linked().map((name) => h('li', null, regionLink(name, samePage())))),
+  }, node.region);
+  /** @type {HTMLDetailsElement} */
+  const element = h('details', {
+    class: 'switch',
+    onfocusout({ relatedTarget }) { element.open &&= relatedTarget ? element.contains(relatedTarget) : element.matches(':hover'); },
+    onkeydown({ key }) {
+      if (key !== 'Escape') return;
+      summary.focus();
+      element.open = false;
+    },
+  }, summary, others);
+  return element;
+}
+
+/**
+ * The regions that this one is federated with, as far as the user can know.
  * @returns {Promise<string[]>}
  */
-const otherRegions = () => operator('/v1/regions').then((all) => all.filter((/** @type {any} */ r) => r.state === 'federated').map((/** @type {any} */ r) => r.region), () => []);
+async function otherRegions() {
+  const all = await isOperator() && await operator('/v1/regions').catch(() => null);
+  return all ? all.filter((/** @type {any} */ r) => r.state === 'federated').map((/** @type {any} */ r) => r.region) : linked();
+}
 
 /**
  * A choice of regions for replicas.
@@ -43,7 +82,7 @@ export function regions(k) {
   const all = set ? [set.PrimaryKey, ...replicas] : [];
   const primary = set?.MultiRegionKeyType === 'PRIMARY';
   return card('Regions', h('p', { class: 'quiet' }, primary ? 'What one of these keys encrypts, the others decrypt. Each has policies, aliases and grants of its own.' : ['This is a replica. The primary, in ', own(set?.PrimaryKey.Region ?? ''), ', makes replicas and rotates.']),
-    table('Related keys', ['Region', 'Role', 'ARN'], all.map((r, i) => [[own(r.Region), r.Region === node.region && h('span', { class: 'quiet' }, ' (here)')], i === 0 ? badge('Primary', 'good') : 'Replica', copyable(r.Arn, 'the ARN')])),
+    table('Related keys', ['Region', 'Role', 'ARN'], all.map((r, i) => [[regionLink(r.Region, `#/key/${k.KeyId}`), r.Region === node.region && h('span', { class: 'quiet' }, ' (here)')], i === 0 ? badge('Primary', 'good') : 'Replica', copyable(r.Arn, 'the ARN')])),
     primary && h('div', { class: 'actions' }, button('Add replicas', async () => {
       await ask({
         title: 'Add replicas', act: 'Replicate', body: [pickRegions('Where?', all.map((r) => r.Region)), tick('like', 'With the description, tags and key policy of this one', true),

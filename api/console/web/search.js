@@ -4,7 +4,7 @@ import { kms } from './client.js';
 import { fill, h, own } from './dom.js';
 import { keyName } from './names.js';
 import { principals } from './policy.js';
-import { explain, show } from './ui.js';
+import { afterTyping, explain, show } from './ui.js';
 
 /** @typedef {{to: string, name: string, kind: string}} Hit */
 
@@ -39,12 +39,8 @@ export function search(pages) {
     fill(hits, [...pages.filter(matches), ...found.flat()].map((x) => h('li', null, h('a', { href: x.to }, own(x.name), h('small', null, ` ${x.kind}`)))));
     fill(status, [!hits.children.length && 'Nothing matches.', ...left].filter(Boolean).join(' '));
   }
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  let waiting;
-  const input = h('input', {
-    'aria-label': 'Search keys, people and pages', autocomplete: 'off', spellcheck: 'false', maxlength: '256',
-    oninput() { clearTimeout(waiting); waiting = setTimeout(find, 150); },
-  });
+  const input = h('input', { 'aria-label': 'Search keys, people and pages', autocomplete: 'off', spellcheck: 'false', maxlength: '256' });
+  const stop = afterTyping(input, find);
   const dialog = show('Search', input, hits, status);
   dialog.classList.add('finder');
   dialog.addEventListener('keydown', async (event) => {
@@ -52,12 +48,12 @@ export function search(pages) {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     if (step) {
       event.preventDefault();
-      stops.at((stops.findIndex((stop) => stop === document.activeElement) + step) % stops.length)?.focus();
+      stops.at((stops.findIndex((e) => e === document.activeElement) + step) % stops.length)?.focus();
     } else if (event.key === 'Enter' && event.target === input) {
       event.preventDefault();
-      clearTimeout(waiting);
+      stop();
       await find();
-      hits.querySelector('a')?.click();
+      if (dialog.open) hits.querySelector('a')?.click();
     }
   });
   find();

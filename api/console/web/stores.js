@@ -1,6 +1,6 @@
 // Key stores: those in other key managers, which keys here also need, and those that this region serves to others.
 
-import { kms, operator, pages, pause } from './client.js';
+import { isOperator, kms, kmsList, operator, pause } from './client.js';
 import { fill, h, own } from './dom.js';
 import { number, relative, time } from './format.js';
 import { keyViews } from './keys.js';
@@ -20,10 +20,7 @@ import { ask, badge, button, card, command, copyable, facts, head, later, refres
  */
 
 /** The account's custom key stores. */
-export const keyStores = () => pages(async (Marker) => {
-  const out = await kms('DescribeCustomKeyStores', { Marker });
-  return { items: out.CustomKeyStores, next: out.NextMarker };
-}, 100).then(({ items }) => /** @type {Store[]} */ (items));
+export const keyStores = () => kmsList('DescribeCustomKeyStores', 'CustomKeyStores', {}, 100).then(({ items }) => /** @type {Store[]} */ (items));
 
 /** @type {Record<string, string>} what a connection lacks, and what to do */
 const problems = {
@@ -152,6 +149,7 @@ const shown = (f) => (f?.requests ? [['Requests', `${number(f.requests)} since t
 
 /** The stores that this region serves, which only operators see. */
 const served = () => later(async () => {
+  if (!await isOperator()) return null;
   /** @type {[any[], Record<string, Figures>] | null} */
   const found = await Promise.all([operator('/v1/served-stores'), figures('served')]).catch((error) => {
     if (error.denied) return null;

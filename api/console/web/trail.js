@@ -1,12 +1,12 @@
 // The page of the audit log: filters, a histogram and the records.
 
-import { kms, node, now, operator } from './client.js';
+import { isOperator, kms, node, now } from './client.js';
 import { histogram } from './chart.js';
 import { fill, h } from './dom.js';
 import { events, exportEvents } from './events.js';
 import { aliasOf } from './names.js';
 import { principals } from './policy.js';
-import { button, card, field, head, later, refresh, tick } from './ui.js';
+import { afterTyping, button, card, field, head, later, refresh, tick } from './ui.js';
 import { gapNotice, logAddress, span, usage, zoomTo } from './usage.js';
 
 /** @typedef {import('./events.js').Filter} Filter */
@@ -22,13 +22,11 @@ const errors = ['AccessDenied', 'KMSInvalidStateException', 'DisabledException',
  */
 function suggesting(label, name, filter, suggest) {
   const options = h('datalist', { id: `suggest-${name}` });
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  let waiting;
   const update = async () => fill(options, (await suggest(input.value).catch(() => [])).map((value) => h('option', { value })));
   const input = h('input', {
     name, value: filter[name] ?? '', list: options.id, spellcheck: 'false', autocomplete: 'off', onfocus: update,
-    oninput() { clearTimeout(waiting); waiting = setTimeout(update, 250); },
   });
+  afterTyping(input, update);
   if (name === 'key' && /^(mrk-)?[0-9a-f-]{32,36}$/.test(input.value)) {
     aliasOf(input.value).then((alias) => { if (alias && input.value === filter.key) input.value = `alias/${alias}`; });
   }
@@ -54,7 +52,7 @@ const local = (at) => (at ? new Date(Date.parse(at) - new Date(at).getTimezoneOf
 /** @param {Filter} filter */
 function form(filter) {
   const scope = h('span');
-  operator('/v1/status').then(() => fill(scope, tick('everywhere', 'All accounts', Boolean(filter.everywhere))), () => {});
+  isOperator().then((is) => is && fill(scope, tick('everywhere', 'All accounts', Boolean(filter.everywhere))));
   /** @type {HTMLFormElement} */
   const element = h('form', {
     class: 'card',
@@ -83,8 +81,11 @@ const chart = (filter) => later(async () => {
   const times = span(filter.from ? Date.parse(filter.from) / 1000 : to - (node.tokens ? 900 : 3600), to);
   // The search below reports what is wrong with a filter or a permission.
   const u = await usage({ KeyId: filter.key, Operations: filter.event ? [filter.event] : undefined, ...times }).catch(() => null);
-  return u && card('', gapNotice(u.Gaps?.filter((g) => g.Reason !== 'Unreachable')), histogram(u, zoomTo(filter)),
-    h('small', null, filter.user || filter.error || filter.everywhere ? 'The chart counts all callers and results, in this account. ' : '', 'Drag across it to zoom.'));
+  if (!u) return null;
+  const denied = filter.error === 'AccessDenied';
+  const wider = [filter.user && 'all callers', filter.error && !denied && 'all results', filter.everywhere && 'only this account'].filter(Boolean);
+  return card('', gapNotice(u.Gaps?.filter((g) => g.Reason !== 'Unreachable')), histogram(u, zoomTo(filter), denied ? 'denied' : ''),
+    wider.length > 0 && h('small', null, `The chart counts ${wider.join(' and ')}.`));
 });
 
 /** @type {import('./main.js').Page} */

@@ -48,14 +48,16 @@ export function button(label, act, options = {}) {
 
 const messages = h('div', { class: 'messages', role: 'status', 'aria-live': 'polite' });
 
+/** An open dialog covers everything else, so messages move into it, and out again when it closes. */
+const showMessages = () => ([...document.querySelectorAll('dialog[open]')].at(-1) ?? document.body).append(messages);
+
 /**
  * Shows a short message.
  * @param {string} text
  * @param {boolean} [bad]
  */
 export function say(text, bad = false) {
-  // An open dialog covers everything else.
-  (document.querySelector('dialog[open]') ?? document.body).append(messages);
+  showMessages();
   /** @type {HTMLElement} */
   const message = h('div', { class: bad ? 'bad' : '' }, own(text), button('×', () => message.remove(), { kind: 'plain', label: 'Close the message' }));
   messages.append(message);
@@ -97,39 +99,61 @@ export const select = (name, options, chosen) =>
   h('select', { name }, options.map(([value, text]) => h('option', { value, selected: value === chosen }, text)));
 
 /**
- * Asks in a dialog. It closes when submit has succeeded.
+ * @param {string} title
+ * @param {Child} body
+ * @param {Child} footer
+ * @param {boolean} [wide]
+ */
+function modal(title, body, footer, wide) {
+  const id = `dialog-${++ids}`;
+  const form = h('form', { method: 'dialog' }, h('h2', { id }, title), h('div', { class: 'body' }, body), footer);
+  const dialog = h('dialog', { class: wide ? 'wide' : '', 'aria-labelledby': id, onclose() { dialog.remove(); showMessages(); } }, form);
+  document.body.append(dialog);
+  dialog.showModal();
+  return { dialog, form };
+}
+
+/**
+ * Asks in a dialog. It closes when submit has succeeded. An edited document is not dropped without a question.
  * @param {{title: string, body: Child, act: string, danger?: boolean, submit: (form: FormData) => unknown, wide?: boolean}} options
  * @returns {Promise<boolean>} whether it was done
  */
-export function ask({ title, body, act, danger, submit, wide }) {
-  return new Promise((resolve) => {
-    let [done, busy] = [false, false];
-    const problem = h('div');
-    const confirm = h('button', { type: 'submit', class: danger ? 'danger' : 'primary' }, act);
-    const form = h('form', {
-      method: 'dialog',
-      async onsubmit(/** @type {SubmitEvent} */ event) {
-        event.preventDefault();
-        if (busy) return;
-        busy = true;
-        fill(problem);
-        try {
-          await submit(new FormData(form));
-          done = true;
-          dialog.close();
-        } catch (error) {
-          fill(problem, alert(error));
-          problem.scrollIntoView({ block: 'nearest' });
-        } finally {
-          busy = false;
-        }
-      },
-    }, h('h2', { id: 'dialog-title' }, title), h('div', { class: 'body' }, body), problem,
-    h('footer', null, h('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel'), confirm));
-    const dialog = h('dialog', { class: wide ? 'wide' : '', 'aria-labelledby': 'dialog-title', onclose() { dialog.remove(); resolve(done); } }, form);
-    document.body.append(dialog);
-    dialog.showModal();
+export async function ask({ title, body, act, danger, submit, wide }) {
+  let [outcome, busy, edited] = [Promise.resolve(false), false, false];
+  const problem = h('div', { class: 'problem' });
+  const { dialog, form } = modal(title, body, [problem, h('footer', null, h('button', { type: 'button', onclick: cancel }, 'Cancel'),
+    h('button', { type: 'submit', class: danger ? 'danger' : 'primary' }, act))], wide);
+  /** @param {Event} event */
+  async function cancel(event) {
+    if (event.target !== event.currentTarget) return; // the choice of a file was cancelled
+    event.preventDefault();
+    const question = { title: 'Discard the unsaved changes?', act: 'Discard', danger: true, body: null, submit() {} };
+    if (!edited || await ask(question)) dialog.close();
+  }
+  async function send() {
+    busy = true;
+    fill(problem);
+    try {
+      await submit(new FormData(form));
+      dialog.close();
+      return true;
+    } catch (error) {
+      if (!dialog.open) say(explain(error), true);
+      fill(problem, alert(error));
+      problem.scrollIntoView({ block: 'nearest' });
+      return false;
+    } finally {
+      busy = false;
+    }
+  }
+  dialog.addEventListener('cancel', cancel);
+  form.addEventListener('input', ({ target }) => { edited ||= target instanceof Element && target.matches('[name=document]'); });
+  form.addEventListener('submit', (event) => {
+    event.preventDefault();
+    if (!busy) outcome = send();
   });
+  await new Promise((resolve) => { dialog.addEventListener('close', resolve); });
+  return outcome; // closing does not stop a call that is under way
 }
 
 /**
@@ -137,12 +161,33 @@ export function ask({ title, body, act, danger, submit, wide }) {
  * @param {string} title
  * @param {...Child} body
  */
-export function show(title, ...body) {
-  const dialog = h('dialog', { class: 'wide', 'aria-labelledby': 'dialog-title', onclose: () => dialog.remove() }, h('form', { method: 'dialog' },
-    h('h2', { id: 'dialog-title' }, title), h('div', { class: 'body' }, body), h('footer', null, h('button', { class: 'primary' }, 'Close'))));
-  document.body.append(dialog);
-  dialog.showModal();
-  return dialog;
+export const show = (title, ...body) => modal(title, body, h('footer', null, h('button', { class: 'primary' }, 'Close')), true).dialog;
+
+/**
+ * A button that asks before it takes something away, and then shows the page again.
+ * @param {string} act such as Delete
+ * @param {string} what it is taken from
+ * @param {Child} effect
+ * @param {() => unknown} submit
+ */
+export const removal = (act, what, effect, submit) => button(act, async () => {
+  if (await ask({ title: `${act} ${what}?`, act, danger: true, body: h('p', null, effect), submit })) refresh();
+}, { kind: 'danger-text', label: `${act} ${what}` });
+
+/**
+ * Calls a function when the user pauses in typing, unless the field is gone by then.
+ * @param {HTMLElement} input
+ * @param {() => unknown} act
+ * @returns {() => void} drops the call that waits
+ */
+export function afterTyping(input, act) {
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let waiting;
+  input.addEventListener('input', () => {
+    clearTimeout(waiting);
+    waiting = setTimeout(() => input.isConnected && act(), 200);
+  });
+  return () => clearTimeout(waiting);
 }
 
 /**
@@ -245,6 +290,15 @@ export const mood = (state) => moods[/** @type {keyof typeof moods} */ (state)] 
 export const card = (title, ...content) => h('section', { class: 'card' }, title && h('h2', null, title), content);
 
 /**
+ * A card with controls beside its title.
+ * @param {string} title
+ * @param {Child} controls
+ * @param {...Child} content
+ */
+export const cardWith = (title, controls, ...content) =>
+  card('', h('div', { class: 'above' }, h('h2', null, title), h('div', { class: 'actions' }, controls)), content);
+
+/**
  * The head of a page.
  * @param {Child} title
  * @param {Child} [about]
@@ -263,4 +317,13 @@ export const tabs = (label, entries, here) => h('nav', { class: 'tabs', 'aria-la
   entries.map(([to, text]) => h('a', { href: to, 'aria-current': to === here ? 'page' : null }, text)));
 
 /** Shows the page again, with what has changed. */
-export const refresh = () => dispatchEvent(new Event('hashchange'));
+export const refresh = () => { dispatchEvent(new Event('hashchange')); };
+
+/**
+ * Goes to a page at once, so that a dialog can be opened on it.
+ * @param {string} to
+ */
+export function visit(to) {
+  if (to !== location.hash) history.pushState(null, '', to);
+  refresh();
+}

@@ -6,7 +6,7 @@ import { fill, h, own } from './dom.js';
 import { relative, time } from './format.js';
 import { keyLink, principalLink } from './names.js';
 import { like, liked } from './saved.js';
-import { card, later, optional, select } from './ui.js';
+import { card, cardWith, later, optional, select } from './ui.js';
 
 /** @typedef {{Succeeded: number, Denied: number, Throttled: number, Rejected: number, Failed: number}} Counts */
 /** @typedef {Array<Counts & {Name: string}>} Ranked */
@@ -75,34 +75,44 @@ export const callBy = (call) => [relative(call.Time), ' by ', principalLink(call
 /** @type {Array<[string, string]>} */
 const ranges = [[String(hour / 4), 'Last 15 minutes'], [String(hour), 'Last hour'], [String(day - 60), 'Last 24 hours'], [String(30 * day), 'Last 30 days']];
 
+/** How often the cards are brought up to date, in milliseconds. */
+const interval = 20_000;
+
 /**
- * Cards with the calls over time, and who made them.
+ * Cards with the calls over time, and who made them. They follow the traffic while they are seen and not in use.
  * @param {string} [KeyId] without it, of the whole account
  */
 export function usageCards(KeyId) {
   const range = select('range', ranges, liked('range', String(node.tokens ? hour / 4 : hour)));
   range.setAttribute('aria-label', 'Time range');
-  const [chart, first, second] = [h('div'), h('div'), h('div')];
-  const load = () => {
-    const answer = usage({ KeyId, ...span(now() / 1000 - Number(range.value)) });
-    /** @param {(u: Usage) => import('./dom.js').Child} view */
-    const from = (view) => later(() => optional(answer.then(view), 'cloudtrail:LookupEvents'));
-    /**
-     * @param {string} caption
-     * @param {'Keys' | 'Callers' | 'Operations'} list
-     * @param {(name: string) => Node} name
-     */
-    const top = (caption, list, name) => from((u) => [ranking(caption, (u[list] ?? []).slice(0, 6).map((c) => [name(c.Name), c]), 'No calls.'),
-      list !== 'Operations' && h('small', null, `Calls in whole days (UTC)${u.Approximate ? '; at least these' : ''}`)]);
-    fill(chart, from((u) => [gapNotice(u.Gaps), histogram(u, zoomTo(KeyId ? { key: KeyId } : {}))]));
-    fill(first, KeyId ? top('Operations', 'Operations', own) : top('Busiest keys', 'Keys', keyLink));
-    fill(second, top('Callers', 'Callers', principalLink));
-  };
-  range.addEventListener('change', () => { like('range', range.value); load(); });
-  load();
+  const read = () => usage({ KeyId, ...span(now() / 1000 - Number(range.value)) });
+  /**
+   * @param {string} caption
+   * @param {'Keys' | 'Callers' | 'Operations'} list
+   * @param {(name: string) => Node} name
+   */
+  const top = (caption, list, name) => (/** @type {Usage} */ u) => [ranking(caption, (u[list] ?? []).slice(0, 6).map((c) => [name(c.Name), c]), 'No calls.'),
+    list !== 'Operations' && h('small', null, `Calls in whole days (UTC)${u.Approximate ? '; at least these' : ''}`)];
+  const views = [(/** @type {Usage} */ u) => [gapNotice(u.Gaps), histogram(u, zoomTo(KeyId ? { key: KeyId } : {}))],
+    KeyId ? top('Operations', 'Operations', own) : top('Busiest keys', 'Keys', keyLink), top('Callers', 'Callers', principalLink)];
+  const places = views.map(() => h('div'));
+  /** @param {Promise<Usage>} answer */
+  const draw = (answer) => places.forEach((place, i) => {
+    let tries = 0;
+    fill(place, later(() => optional((tries++ ? read() : answer).then(views[i]), 'cloudtrail:LookupEvents')));
+  });
+  const timer = setInterval(async () => {
+    const chosen = range.value;
+    if (!range.isConnected) clearInterval(timer);
+    if (!range.isConnected || document.hidden || !places[0].querySelector('.chart')) return;
+    const u = await read().catch(() => null); // the next turn tries again
+    if (u && chosen === range.value && !places.some((place) => place.matches(':hover, :focus-within'))) draw(Promise.resolve(u));
+  }, interval);
+  range.addEventListener('change', () => { like('range', range.value); draw(read()); });
+  draw(read());
   return {
-    chart: h('section', { class: 'card' }, h('div', { class: 'above' }, h('h2', null, 'Calls'), range), chart),
-    what: card(KeyId ? 'Operations' : 'Busiest keys', first),
-    who: card(KeyId ? 'Who uses it' : 'Busiest callers', second),
+    chart: cardWith('Calls', range, places[0]),
+    what: card(KeyId ? 'Operations' : 'Busiest keys', places[1]),
+    who: card(KeyId ? 'Who uses it' : 'Busiest callers', places[2]),
   };
 }

@@ -6,7 +6,7 @@
 export const lengths = /** @type {Record<string, number>} */ ({ SYMMETRIC_DEFAULT: 32, HMAC_224: 28, HMAC_256: 32, HMAC_384: 48, HMAC_512: 64 });
 
 /** @param {string} digits */
-const fromHex = (digits) => new Uint8Array((digits.match(/../g) ?? []).map((pair) => parseInt(pair, 16)));
+export const fromHex = (digits) => new Uint8Array((digits.match(/../g) ?? []).map((pair) => parseInt(pair, 16)));
 
 /**
  * Decodes base64, of either alphabet.
@@ -98,7 +98,7 @@ const algorithms = /** @type {Record<string, string>} */ ({
  * @param {...Uint8Array} content
  * @returns {Bytes}
  */
-function element(tag, ...content) {
+export function element(tag, ...content) {
   const length = content.reduce((sum, part) => sum + part.length, 0);
   return joined(new Uint8Array(length < 128 ? [tag, length] : length < 256 ? [tag, 0x81, length] : [tag, 0x82, length >> 8, length & 255]), ...content);
 }

@@ -98,6 +98,8 @@ type Listener struct {
 	Console bool `hcl:"console,optional"`
 	// SignIns are the ways to sign in to the console, in addition to access keys.
 	SignIns []SignIn `hcl:"sign_in,block"`
+	// ConsoleRegions are the addresses to which the console's region switch leads, by region.
+	ConsoleRegions map[string]string `hcl:"console_regions,optional"`
 	// EndpointID makes the listener a private endpoint, VpcID is its network, EndpointPolicyFile its policy.
 	EndpointID         string `hcl:"endpoint_id,optional"`
 	VpcID              string `hcl:"vpc_id,optional"`
@@ -454,7 +456,7 @@ func (l *Listener) complete(base string) error {
 	}
 	resolve(base, &l.CertFile)
 	resolve(base, &l.KeyFile)
-	if err := l.completeSignIns(); err != nil {
+	if err := errors.Join(l.completeSignIns(), l.checkConsoleRegions()); err != nil {
 		return err
 	}
 	return l.completeEndpoint(base)

@@ -146,6 +146,8 @@ func TestRefusals(t *testing.T) {
 		{"half a pair", `plain_http = true`, `tls_cert_file = "c"`, "go together"},
 		{"TLS version", `plain_http = true`, "plain_http = true\n  tls_min_version = \"1.1\"", `it is "1.2" or "1.3"`},
 		{"sign-in without console", `plain_http = true`, "plain_http = true\n  sign_in \"a\" {\n    issuer = \"https://a.example\"\n    client_id = \"a\"\n    role = \"a\"\n  }", `set console = true too`},
+		{"regions without console", `plain_http = true`, "plain_http = true\n  console_regions = { eu-west-1 = \"https://a.example\" }", `set console = true too`},
+		{"a script as a region", `plain_http = true`, "plain_http = true\n  console = true\n  console_regions = { eu-west-1 = \"javascript://a/\" }", `the address of eu-west-1 is not like`},
 		{"issuer in plain", `plain_http = true`, "plain_http = true\n  console = true\n  sign_in \"a\" {\n    issuer = \"http://a.example\"\n    client_id = \"a\"\n    role = \"arn:aws:iam::111122223333:role/staff\"\n  }", `begins with https://`},
 		{"issuer and a query", `plain_http = true`, "plain_http = true\n  console = true\n  sign_in \"a\" {\n    issuer = \"https://a.example/?a=b\"\n    client_id = \"a\"\n    role = \"arn:aws:iam::111122223333:role/staff\"\n  }", `begins with https://`},
 		{"no client id", `plain_http = true`, "plain_http = true\n  console = true\n  sign_in \"a\" {\n    issuer = \"https://a.example\"\n    client_id = \"\"\n    role = \"arn:aws:iam::111122223333:role/staff\"\n  }", `client_id is empty`},

@@ -49,3 +49,19 @@ func (l *Listener) completeSignIns() error {
 	}
 	return nil
 }
+
+// checkConsoleRegions checks the addresses of the console's region switch.
+func (l *Listener) checkConsoleRegions() error {
+	if len(l.ConsoleRegions) > 0 && !l.Console {
+		return errors.New("console_regions is for the web console: set console = true too")
+	}
+	for name, address := range l.ConsoleRegions {
+		if !arn.ValidRegion(name) {
+			return fmt.Errorf("console_regions: %q is not the name of a region", name)
+		}
+		if u, err := url.Parse(address); err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil {
+			return fmt.Errorf("console_regions: the address of %s is not like https://kms.example.internal:7600", name)
+		}
+	}
+	return nil
+}
