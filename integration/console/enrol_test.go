@@ -182,7 +182,15 @@ func enrolKMIP(t *testing.T, s *trenttest.Server, p *tab, listener string) {
 	p.accessible()
 	p.press("Schedule deletion")
 	p.see("The deletion erases its 2 secrets")
+	p.see("by web-nas (Create, ")
 	p.press("Cancel")
+	p.press("Access")
+	p.see("web-nas user No No No Yes Yes No No")
+	p.press("Give access")
+	p.write("User or role", "cli-nas")
+	p.see("cli-nas gains secrets:DescribeSecret, secrets:GetSecretValue, secrets:ListSecrets")
+	p.press("Save")
+	p.see("cli-nas user No No No Yes No No No")
 }
 
 func enrolVault(t *testing.T, s *trenttest.Server, p *tab) {

@@ -9,6 +9,7 @@ import (
 	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
+	"github.com/trentkms/trent/region/policy"
 )
 
 // KeyUser is an operation that uses a key without naming it as a target, for a caller who belongs to
@@ -74,6 +75,9 @@ func cryptographic(permission string) bool {
 	switch permission {
 	case "Decrypt", "Encrypt", "ReEncryptFrom", "ReEncryptTo", "Sign", "Verify", "GenerateMac", "VerifyMac",
 		"DeriveSharedSecret", "Encapsulate", "Decapsulate":
+		return true
+	case policy.SecretsPrefix + "CreateSecret", policy.SecretsPrefix + "PutSecretValue",
+		policy.SecretsPrefix + "GetSecretValue", policy.SecretsPrefix + "UseSecret": // they seal or open a value
 		return true
 	}
 	return strings.HasPrefix(permission, "GenerateDataKey")

@@ -4,7 +4,7 @@ import { current, kms } from './client.js';
 import { fill, h, own } from './dom.js';
 import { draftOf } from './drafts.js';
 import { aliasOf, principalLink } from './names.js';
-import { levelsOf, principals, withAccess } from './policy.js';
+import { levelsOf, principals, secretLevels, withAccess } from './policy.js';
 import { afterTyping, ask, button, cardWith, field, later, notice, optional, refresh, say, show, table } from './ui.js';
 import { actionNames, analyse, answerBadge, conditionsOf, difference, principalName, statements, warnings } from './verdict.js';
 
@@ -23,6 +23,7 @@ import { actionNames, analyse, answerBadge, conditionsOf, difference, principalN
 const columns = {
   'kms:Encrypt': 'Encrypt', 'kms:Decrypt': 'Decrypt', 'kms:GenerateDataKey': 'Data keys', 'kms:Sign': 'Sign', 'kms:Verify': 'Verify',
   'kms:GenerateMac': 'Generate MAC', 'kms:VerifyMac': 'Verify MAC', 'kms:DeriveSharedSecret': 'Derive secret', 'kms:Decapsulate': 'Decapsulate',
+  'secrets:GetSecretValue': 'Read secrets', 'secrets:CreateSecret': 'Store secrets',
   'kms:PutKeyPolicy': 'Change policy', 'kms:ScheduleKeyDeletion': 'Delete',
 };
 
@@ -40,14 +41,21 @@ const why = ({ Principal, Access = [], Indirect = [] }) => show(`What ${Principa
 
 /**
  * @param {Metadata} key
+ * @param {boolean} keyring
  * @param {boolean} IncludeNoAccess
  */
-async function matrix(key, IncludeNoAccess) {
+async function matrix(key, keyring, IncludeNoAccess) {
   const { first, items, more } = await analyse('GetKeyAccess', { KeyId: key.KeyId, IncludeNoAccess });
-  const shown = Object.entries(columns).filter(([action]) => first.Actions.includes(action));
+  const shown = Object.entries(columns).filter(([action]) => first.Actions.includes(action) && (keyring || !action.startsWith('secrets:')));
+  /** @param {Row} row of somebody who may be listed only for actions that have no column */
+  const others = ({ Access = [] }) => {
+    const may = Access.filter((a) => a.Answer !== 'No').flatMap((a) => a.Actions);
+    return may.length > 0 && !shown.some(([action]) => may.includes(action))
+      && h('div', { class: 'fine' }, `Only ${actionNames(may.slice(0, 2))}${may.length > 2 ? ` and ${may.length - 2} more` : ''}`);
+  };
   /** @param {Row} row */
   const cells = (row) => [
-    [principalName(row.Principal), row.Principal.Type !== 'Root' && h('small', null, row.Principal.External ? ' outside this account' : ` ${row.Principal.Type.toLowerCase()}`)],
+    [principalName(row.Principal), row.Principal.Type !== 'Root' && h('small', null, row.Principal.External ? ' outside this account' : ` ${row.Principal.Type.toLowerCase()}`), others(row)],
     ...shown.map(([action]) => {
       const verdict = row.Access?.find((a) => a.Actions.includes(action));
       if (!verdict || verdict.Answer === 'No') return h('span', { class: 'quiet' }, 'No');
@@ -55,7 +63,8 @@ async function matrix(key, IncludeNoAccess) {
     }),
     [(row.Indirect ?? []).map((way) => h('div', { class: 'fine' }, indirect(way))), row.MoreIndirect && h('div', { class: 'fine' }, 'and more')],
     button('Why?', () => why(row), { kind: 'link', label: `Why ${row.Principal.Name || row.Principal.Type} may or may not` })];
-  return [warnings(first.Warnings), table('Who can do what with this key', ['Who', ...shown.map(([, text]) => text), 'Indirectly', ''], items.map(cells), 'Nobody can use this key.'),
+  return [warnings(first.Warnings), h('div', { class: 'matrix' },
+    table('Who can do what with this key', ['Who', ...shown.map(([, text]) => text), 'Indirectly', ''], items.map(cells), 'Nobody can use this key.')),
     more && notice(`The first ${items.length} are shown.`),
     h('details', null, h('summary', null, 'What this assumes'), h('ul', null, (first.Assumptions ?? []).map((/** @type {string} */ text) => h('li', null, own(text)))))];
 }
@@ -63,14 +72,16 @@ async function matrix(key, IncludeNoAccess) {
 /**
  * The page about who can use a key.
  * @param {Metadata} key
+ * @param {string} _alias
+ * @param {number} [held] the number of its secrets
  */
-export function access(key) {
+export function access(key, _alias, held) {
   const place = h('div');
-  const load = () => fill(place, later(() => optional(matrix(key, all.checked), 'kms:GetKeyPolicy, kms:ListGrants and iam:GetAccountAuthorizationDetails')));
+  const load = () => fill(place, later(() => optional(matrix(key, Boolean(held), all.checked), 'kms:GetKeyPolicy, kms:ListGrants and iam:GetAccountAuthorizationDetails')));
   const all = h('input', { type: 'checkbox', onchange: load });
   load();
   return cardWith('Who can use this key', [h('label', { class: 'tick' }, all, h('span', null, 'Also show who cannot')),
-    button('Give access', () => giveAccess(key), { kind: 'primary' })], place);
+    button('Give access', () => giveAccess(key, '', held ? 'secrets:GetSecretValue' : ''), { kind: 'primary' })], place);
 }
 
 /**
@@ -83,7 +94,7 @@ export async function giveAccess(key, who = '', action = '') {
   const { KeyId } = key;
   if (draftOf(KeyId)) throw new Error('The policy of this key has unsaved changes. Save or discard them first.');
   const [{ Policy }, alias, { items }] = await Promise.all([kms('GetKeyPolicy', { KeyId }), aliasOf(KeyId), principals().catch(() => ({ items: [] }))]);
-  const levels = levelsOf(key);
+  const levels = [...action.startsWith('secrets:') ? secretLevels : [], ...levelsOf(key)];
   const proposed = levels.find((l) => l.actions.some((a) => (a.endsWith('*') ? action.startsWith(a.slice(0, -1)) : a === action))) ?? levels[0];
   const person = h('input', {
     required: true, list: 'people', autocomplete: 'off', spellcheck: 'false', value: items.filter((p) => p.name === items.find((q) => q.arn === who)?.name).length === 1 ? who.replace(/^.*\//, '') : who,

@@ -5,7 +5,7 @@ import { cell, pageOf, settings, shownColumns, wraps } from './columns.js';
 import { scheduleDeletion } from './deletion.js';
 import { fill, h, own } from './dom.js';
 import { aliasName, number } from './format.js';
-import { afterTyping, ask, button, explain, field, head, later, say, select, tabs } from './ui.js';
+import { afterTyping, ask, badge, button, explain, field, head, later, say, select, tabs } from './ui.js';
 
 /** @typedef {import('./key.js').FoundKey} FoundKey */
 
@@ -148,6 +148,7 @@ function row(k) {
     h('td', { class: 'pick' }, h('input', { type: 'checkbox', value: k.KeyId, 'aria-label': `Choose ${name || k.KeyId}` })),
     h('td', { class: 'name' }, h('div', null, h('a', { href: `#/key/${k.KeyId}` }, name ? own(name) : h('span', { class: 'quiet' }, 'No alias')),
       k.AliasCount > 1 && h('a', { class: 'quiet', href: `#/key/${k.KeyId}/aliases` }, ` +${k.AliasCount - 1} more`),
+      k.SecretCount ? badge(k.SecretCount === 1 ? '1 secret' : `${number(k.SecretCount)} secrets`) : null,
       m ? m.Description && h('span', { class: 'about' }, own(m.Description.slice(0, 200))) : h('span', { class: 'about' }, 'You may not view this key'))),
     shownColumns().map((column) => cell(column, k)));
 }

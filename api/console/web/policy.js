@@ -60,6 +60,11 @@ export function levelsOf(key) {
     { name: 'Administer', about: 'Change, disable and delete it, and give access to anybody', sid: 'Allow access for Key Administrators', actions: administration(key, true) }];
 }
 
+/** @type {Level[]} The further levels of a keyring. */
+export const secretLevels = [
+  { name: 'Read secrets', about: 'List them and fetch their values', sid: 'Allow reading secrets', actions: ['secrets:GetSecretValue', 'secrets:DescribeSecret', 'secrets:ListSecrets'] },
+  { name: 'Manage secrets', about: 'Read, store, change and destroy them', sid: 'Allow managing secrets', actions: ['secrets:*'] }];
+
 /**
  * A key policy that also gives a principal a level. The principal joins only a statement that says exactly that.
  * @param {string} text of the policy

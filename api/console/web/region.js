@@ -33,12 +33,13 @@ export const region = () => h('div', null, head('Region', `${node.region}, serve
     card('Nodes', table('Nodes', ['Node', 'Role', 'Behind by', 'HSM', 'Free space', 'Version'], members.map((/** @type {any} */ m) => row(m, told.get(m.id), status))),
       !alone && commands(['Let another node join', 'trent operator join-token create'], ['Transfer leadership', 'trent operator step-down'], ['Remove a node', 'trent operator remove NODE']),
       commands(['Collect the information for a bug report', 'trent operator debug bundle FILE.tar.gz'])),
-    h('div', { class: 'cards' }, card('Before production', risks(status, true)),
+    h('div', { class: 'cards top-aligned' }, card('Before production', risks(status, true)), h('div', { class: 'stack' },
       part('Domain key', '/v1/recovery-keys', (keys) => [facts([
         ['In use', `version ${status.domainKey}`], status.rotation && ['Rotation', own(status.rotation.phase)],
         ['Recovery keys', keys?.length ? keys.map((/** @type {any} */ k) => h('div', null, own(k.name))) : badge('None: a restore needs an HSM of this region', 'warn')],
       ]), !node.socket && commands(['What the HSM can do', 'trent operator hsm']), commands(['Rotate the domain key', 'trent operator rotate-domain-key'], ['Make a recovery key', 'trent operator recovery-key generate FILE'])]),
-      card('Snapshots', snapshots([...told.values()]), commands(['Save one now', 'trent operator snapshot save FILE'], ['Verify one', 'trent operator snapshot verify FILE'])),
+      card('Snapshots', snapshots([...told.values()]), commands(['Save one now', 'trent operator snapshot save FILE'], ['Verify one', 'trent operator snapshot verify FILE'])))),
+    h('div', { class: 'cards top-aligned' },
       part('Quotas', '/v1/quotas?use=1', (q) => [table('Quotas', ['Quota', 'Most in use', 'Limit'], q.Quotas.map((/** @type {any} */ x) => [own(x.QuotaName), used(x), number(x.Value)])),
         commands(['Change one', 'trent operator quotas set NAME VALUE'])]),
       part('Other regions', '/v1/regions', (all) => [table('Other regions', ['Region', 'State', 'Last contact', 'Shared keys'], all.filter((/** @type {any} */ r) => r.state !== 'self').map((/** @type {any} */ r) => [
