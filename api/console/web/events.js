@@ -50,7 +50,7 @@ async function ofRegion(f, cursor) {
  * Whether a call only looked at something, as the pages of this console do all the time.
  * @param {any} r
  */
-const looked = (r) => !r.errorCode && /^(Check|Compare|Describe|Explain|Get|List|Lookup|Search|Simulate)/.test(r.eventName) && !/^Get(SecretValue|\w+Token)$/.test(r.eventName);
+const looked = (r) => /^(NotFoundException|NoSuchEntity\w*)?$/.test(r.errorCode ?? '') && /^(Check|Compare|Describe|Explain|Get|List|Lookup|Search|Simulate)/.test(r.eventName) && !/^Get(SecretValue|\w+Token)$/.test(r.eventName);
 
 /**
  * Returns a function that reads the next page. An operator who may not search the account searches the region.
@@ -66,7 +66,7 @@ function reader(filter) {
       read = ofRegion;
       return all;
     });
-    return { ...found, records: found.records.filter((r) => filter.reads || filter.event || !looked(r)) };
+    return { ...found, records: found.records.filter((r) => filter.reads || filter.event || filter.error || !looked(r)) };
   };
 }
 

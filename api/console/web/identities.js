@@ -96,7 +96,7 @@ function detail(kind, id) {
   }, { kind: 'danger-text' })), later(async () => {
     const found = (await iam(`Get${name}`, who))[name];
     const keyring = kind === 'user' && keyringOf(found);
-    return [h('div', { class: 'split wide' }, policies(name, who), h('div', { class: 'stack' },
+    return [h('div', { class: 'split wide even' }, policies(name, who), h('div', { class: 'stack' },
       card('About', facts([['ARN', copyable(found.Arn, 'the ARN')], ['Created', time(found.CreateDate)], keyring ? ['Keyring', keyLink(keyring)] : null,
         kind === 'role' && ['Last use', found.RoleLastUsed?.LastUsedDate ? relative(found.RoleLastUsed.LastUsedDate) : 'never in this region'],
         kind === 'user' && ['Groups', groups(who)]]),
