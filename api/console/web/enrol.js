@@ -103,8 +103,7 @@ function transitStatements(keys, writable) {
   if (!writable) return [allow(use, `${prefix}key/*`, named), allow('kms:GenerateRandom', '*')];
   return [allow(`${use} kms:RotateKeyOnDemand kms:TagResource kms:UntagResource kms:ScheduleKeyDeletion kms:DeleteAlias`, `${prefix}key/*`, named),
     allow('kms:GenerateRandom kms:CreateKey kms:ListAliases', '*'),
-    allow('kms:CreateAlias kms:DeleteAlias', aliases.map((alias) => prefix + alias)),
-    allow('kms:CreateAlias', `${prefix}key/*`, { Condition: { Null: { 'kms:ResourceAliases': 'true' } } })];
+    allow('kms:CreateAlias kms:DeleteAlias', aliases.map((alias) => prefix + alias))];
 }
 
 /**

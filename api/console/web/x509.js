@@ -53,7 +53,7 @@ export function readCertificate(given) {
     const expires = new Date((century + end).replace(/^(\d{4})(..)(..)(..)(..)(..)Z$/, '$1-$2-$3T$4:$5:$6Z')).toISOString();
     return { der, publicKey: publicKey.whole, expires };
   } catch {
-    throw new Error('The file has no certificate in PEM or DER. A signing request has to be signed first, by any CA.');
+    throw new Error('The file has no certificate in PEM or DER. A signing request has to be signed first, by any CA or by trent kmip enrol --request.');
   }
 }
 
