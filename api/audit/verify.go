@@ -21,6 +21,8 @@ type VerifyOptions struct {
 	PrunedThrough uint64
 	// MaxFindings ends the collection (not the reading). Default 1000.
 	MaxFindings int
+	// Progress, if not nil, is called before each segment with the number of those done.
+	Progress func(done, total int)
 }
 
 // Verify reads the log in dir, of a running node or a copy, and compares it with its hash chain, its heads and the
@@ -108,6 +110,9 @@ func (v *verifier) expect(slots []slot) []slot {
 func (v *verifier) slots(slots []slot) error {
 	next := v.opts.PrunedThrough + 1
 	for i, s := range slots {
+		if v.opts.Progress != nil {
+			v.opts.Progress(i, len(slots))
+		}
 		if s.number > next {
 			v.found.add(Finding{Kind: MissingSegment, Segment: next, Detail: fmt.Sprintf("segments %d to %d are not there, nor are their heads", next, s.number-1)})
 			v.chain.jump(nil)

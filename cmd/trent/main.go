@@ -44,6 +44,7 @@ func root() *cobra.Command {
 	cmd := cli.Root(devcmd.Command(), servercmd.Command(), operatorcmd.Command(), auditcmd.Command(), iamcmd.Command(),
 		accesscmd.Command(), accesscmd.InventoryCommand(),
 		secretcmd.Command(), stackcmd.Command(), kmipcmd.Command(), vaultcmd.Command(), kubecmd.Command(), servercmd.WorkerCommand(), versionCommand())
+	cmd.Example = "  trent dev\n  trent server --config /etc/trent/node.hcl\n  trent operator status"
 	cmd.Version = node.Version
 	cmd.SetVersionTemplate(versionText())
 	return cmd

@@ -35,7 +35,7 @@ func TestWrongArguments(t *testing.T) {
 func TestStatusWithoutPlugin(t *testing.T) {
 	cmd := root()
 	cmd.SetArgs([]string{"kubernetes-kms", "status", "--socket", filepath.Join(t.TempDir(), "kms.sock")})
-	if err := cmd.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "does 'trent kubernetes-kms' run") {
+	if err := cmd.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "is 'trent kubernetes-kms' running") {
 		t.Errorf("%v", err)
 	}
 }

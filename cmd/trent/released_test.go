@@ -26,7 +26,9 @@ func TestReleasedCommands(t *testing.T) {
 		for _, flag := range strings.Fields(flags) {
 			name, kind, hasValue := strings.Cut(strings.TrimPrefix(flag, "--"), "=")
 			arg := "--" + name
-			if value, ok := samples[kind]; ok {
+			if strings.HasPrefix(path, "trent audit") && (name == "from" || name == "to") {
+				arg += "=2026-01-31T12:00:00.5+01:00"
+			} else if value, ok := samples[kind]; ok {
 				arg += "=" + value
 			} else if hasValue {
 				arg += "=json" // any text, and valid as a format

@@ -14,9 +14,10 @@ import (
 
 func versionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the version, the crypto module and its mode",
-		Args:  cli.Arguments(cobra.NoArgs),
+		Use:     "version",
+		Short:   "Print the version, the crypto module and its mode",
+		Args:    cli.Arguments(cobra.NoArgs),
+		Example: "  trent version",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := io.WriteString(cmd.OutOrStdout(), versionText())
 			return err

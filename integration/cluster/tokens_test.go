@@ -32,7 +32,7 @@ func TestRegionOnNSS(t *testing.T) {
 	second := r.join(first)
 	third := r.join(first)
 	r.awaitVoters(3)
-	first.says(t, "operator rotate-domain-key --destroy-old --yes", 0, "older versions destroyed")
+	first.says(t, "operator rotate-domain-key --destroy-old --yes", 0, "old versions destroyed")
 	second.crashAndStart()
 	r.same(t, second, inv)
 	r.same(t, third, inv)

@@ -4,6 +4,10 @@
 package cli
 
 import (
+	"cmp"
+	"regexp"
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
@@ -25,8 +29,36 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 	cmd.InitDefaultCompletionCmd()
 	cmd.InitDefaultHelpCmd()
 	refuseUnknown(cmd)
+	addExamples(cmd)
 	return cmd
 }
+
+// builtinExamples are for the commands that cobra adds.
+var builtinExamples = map[string]string{
+	"trent help":                  "  trent help operator snapshot restore",
+	"trent completion bash":       "  trent completion bash > /etc/bash_completion.d/trent",
+	"trent completion fish":       "  trent completion fish > ~/.config/fish/completions/trent.fish",
+	"trent completion powershell": "  trent completion powershell | Out-String | Invoke-Expression",
+	"trent completion zsh":        `  trent completion zsh > "${fpath[1]}/_trent"`,
+}
+
+// groupExamples is how many examples a group takes from its commands.
+const groupExamples = 4
+
+// addExamples gives each group without examples the first one of some of its commands.
+func addExamples(cmd *cobra.Command) {
+	var all []string
+	for _, sub := range cmd.Commands() {
+		addExamples(sub)
+		if first := firstExample.FindString(sub.Example); first != "" && !sub.Hidden && len(all) < groupExamples {
+			all = append(all, first)
+		}
+	}
+	cmd.Example = cmp.Or(cmd.Example, builtinExamples[cmd.CommandPath()], strings.Join(all, "\n"))
+}
+
+// firstExample matches the first line of a text, with its continuation lines.
+var firstExample = regexp.MustCompile(`^(?:.*\\\n)*.*`)
 
 // refuseUnknown makes an unknown subcommand a mistake throughout a tree of commands. Left alone,
 // cobra prints help and reports success. A group without arguments still prints its help.

@@ -47,6 +47,11 @@ func FormatFlag(cmd *cobra.Command, f *Format) {
 	cmd.Flags().Var(f, "format", "text or json")
 }
 
+// VerboseFlag adds --verbose to a command whose text output leaves out internals.
+func VerboseFlag(cmd *cobra.Command, verbose *bool, what string) {
+	cmd.Flags().BoolVarP(verbose, "verbose", "v", false, "also show "+what)
+}
+
 // String implements pflag.Value.
 func (f *Format) String() string { return string(*f) }
 
@@ -56,7 +61,7 @@ func (f *Format) Type() string { return "string" }
 // Set implements pflag.Value.
 func (f *Format) Set(v string) error {
 	if *f = Format(v); *f != FormatText && *f != FormatJSON {
-		return errors.New("it is text or json")
+		return errors.New("it must be text or json")
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cluster/durable"
+	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/fsm"
 )
 
@@ -58,7 +59,7 @@ func CommittedHeads(path, logDir string) ([]audit.Head, error) {
 	}
 	var h audit.Head
 	if err := json.Unmarshal(b, &h); err != nil {
-		return nil, fmt.Errorf("%s contains no audit head: %w", path, err)
+		return nil, fmt.Errorf("%s contains no audit head: %w", path, textfile.Place(b, err))
 	}
 	return []audit.Head{h}, nil
 }

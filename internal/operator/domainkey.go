@@ -39,7 +39,7 @@ var (
 		func(ctx context.Context, b *Backend, in membership.RotationRequest) (membership.RotationPlan, error) {
 			plan, err := b.Members.RotateDomainKey(ctx, in)
 			if err == nil && len(plan.Blocked) > 0 && confirmed(ctx) { // else the request would count as done
-				err = errkind.Conflict.New("the rotation cannot begin: %s", strings.Join(plan.Blocked, "; "))
+				err = errkind.Conflict.New("the rotation cannot start: %s", strings.Join(plan.Blocked, "; "))
 			}
 			return plan, err
 		}).escalatesIf(bringsRecoveryKey).irreversibleIf(destroysOrRegisters)

@@ -41,6 +41,8 @@ type Options struct {
 	// RecoveryKeys is called once the data directory is known to be fit.
 	RecoveryKeys func() ([]*recovery.Key, error)
 	Confirmation string // of a second operator, as ACCESS-KEY-ID:CODE
+	// Progress, if not nil, is told each step as it begins.
+	Progress func(step string)
 
 	AcceptRevival, AcceptUnusable, Replace, DryRun, NewCA bool
 }
@@ -111,6 +113,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	if err := r.choose(cfg); err != nil {
 		return nil, err
 	}
+	r.step("Checking the snapshot")
 	if _, err := CheckDigest(r.File); err != nil { // before anything in it is believed
 		if r.File != named {
 			err = fmt.Errorf("snapshot %s: %w. Fetch it again, or move it out of the directory to begin with an older one", r.File, err)
@@ -121,6 +124,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.step("Reading the audit logs")
 	rein, err := r.judge(ctx, report, from)
 	if err != nil {
 		return nil, err
@@ -164,11 +168,18 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 			return checkConfirmation(ctx, s, r.Confirmation, digest)
 		}
 	}
+	r.step("Writing the new state")
 	if err := b.Run(ctx); err != nil {
 		return nil, fmt.Errorf("restore: %w (what was there before is untouched)", err)
 	}
 	report.ClusterID, report.NodeID, report.Kept, report.Reissued = b.Rein.ClusterID, string(b.Rein.Server.ID), b.Kept, Reissued(cfg, from.State, r.NewCA)
 	return report, nil
+}
+
+func (r *Options) step(name string) {
+	if r.Progress != nil {
+		r.Progress(name)
+	}
 }
 
 // confirmed returns the digest that a second operator confirms: of the state, and of the deleted keys that return.
@@ -222,6 +233,7 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 		return nil, nil, openErr
 	}
 	open := func(d *backup.DomainKey, f *backup.File) ([]byte, error) { return o.open(ctx, d, f) }
+	r.step("Decrypting the snapshot")
 	h, st, err := node.ReadSnapshot(r.File, func(f *backup.File) ([]byte, error) {
 		h := &f.Header
 		if h.Region != cfg.Region || h.Partition != cfg.Partition {
@@ -241,6 +253,7 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 	report.Snapshot.count(st)
 	from = &continuous.Replayed{State: st, Latest: st, DomainKeys: h.DomainKeys}
 	if r.Segments != "" {
+		r.step("Replaying the continuous backup")
 		if from, err = continuous.Replay(ctx, r.Segments, h, st, r.Until, open); err != nil {
 			return nil, nil, err
 		}
@@ -254,6 +267,7 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 	if o.module == nil {
 		return report, from, nil
 	}
+	r.step("Checking the keys with the HSM")
 	if !r.DryRun || len(keys) == 0 {
 		if err := o.take(ctx, from.DomainKeys); err != nil {
 			return nil, nil, err

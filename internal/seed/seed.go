@@ -3,7 +3,6 @@
 package seed
 
 import (
-	"bytes"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/rsa"
@@ -13,7 +12,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"regexp"
 	"slices"
@@ -60,6 +58,7 @@ type seedKey struct {
 	Material        seedMaterial      `yaml:"Material"`
 	Policy          yaml.Node         `yaml:"Policy"` // a document, as text or as YAML
 	Tags            map[string]string `yaml:"Tags"`
+	line            int
 }
 
 type seedMetadata struct {
@@ -107,10 +106,10 @@ func parseSeed(text []byte) (*region.Seed, error) {
 	for i := range keys {
 		k, err := keys[i].read()
 		if err != nil {
-			return nil, fmt.Errorf("key %d (%s): %w", i+1, keys[i].id(), err)
+			return nil, fmt.Errorf("line %d: key %s: %w", keys[i].line, keys[i].id(), err)
 		}
 		if seen[k.ID] {
-			return nil, fmt.Errorf("key %s is there twice", k.ID)
+			return nil, fmt.Errorf("line %d: key %s is listed twice", keys[i].line, k.ID)
 		}
 		seen[k.ID] = true
 		seed.Keys = append(seed.Keys, *k)
@@ -123,17 +122,21 @@ func parseSeed(text []byte) (*region.Seed, error) {
 
 // seedKeys reads a file of either version; the keys of version 1 get the spec that their place in it means. A field that is misspelt is refused.
 func seedKeys(text []byte) (all []seedKey, aliases []seedAlias, err error) {
+	var doc yaml.Node
+	if err := yaml.Unmarshal(text, &doc); err != nil || len(doc.Content) == 0 {
+		return nil, nil, plainError(err)
+	}
 	var form seedFile[yaml.Node]
-	if err := yaml.Unmarshal(text, &form); err != nil {
+	if err := decode(doc.Content[0], &form); err != nil {
 		return nil, nil, err
 	}
 	if form.Keys.Kind == yaml.SequenceNode {
 		var f seedFile[[]seedKey]
-		err := decodeStrictly(text, &f)
+		err := decode(doc.Content[0], &f)
 		return f.Keys, f.Aliases, err
 	}
 	var f seedFile[seedKinds]
-	if err := decodeStrictly(text, &f); err != nil {
+	if err := decode(doc.Content[0], &f); err != nil {
 		return nil, nil, err
 	}
 	for i := range f.Keys.Symmetric.Aes {
@@ -142,13 +145,11 @@ func seedKeys(text []byte) (all []seedKey, aliases []seedAlias, err error) {
 	return slices.Concat(f.Keys.Symmetric.Aes, f.Keys.Symmetric.Hmac, f.Keys.Asymmetric.Rsa, f.Keys.Asymmetric.Ecc), f.Aliases, nil
 }
 
-func decodeStrictly(text []byte, out any) error {
-	d := yaml.NewDecoder(bytes.NewReader(text))
-	d.KnownFields(true)
-	if err := d.Decode(out); err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	return nil
+// UnmarshalYAML remembers the key's line for errors.
+func (k *seedKey) UnmarshalYAML(n *yaml.Node) error {
+	type plain seedKey
+	k.line = n.Line
+	return n.Decode((*plain)(k))
 }
 
 func (k *seedKey) id() string { return strings.ToLower(k.KeyID + k.Metadata.KeyID) }
@@ -229,10 +230,13 @@ func documentOf(n *yaml.Node) (string, error) {
 	}
 	var document any
 	if err := n.Decode(&document); err != nil {
-		return "", err
+		return "", plainError(err)
 	}
 	text, err := json.Marshal(document)
-	return string(text), err
+	if err != nil {
+		return "", errors.New("it cannot be written as JSON: keys must be strings, and numbers finite")
+	}
+	return string(text), nil
 }
 
 // privateKey reads a private key in any of the forms that OpenSSL writes, and returns it as PKCS #8 with its spec.

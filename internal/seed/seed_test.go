@@ -94,9 +94,16 @@ func TestSeedForms(t *testing.T) {
 	}
 	for text, why := range map[string]string{
 		"Keys:\n\t- KeyId: x": "line 2: found character that cannot start any token: YAML is indented with spaces",
-		"Keys:\n  - KeyId: " + id + "\n    BackingKey: [aa]\n":    "line 3: field BackingKey not found",
+		"Keys:\n  - KeyId: " + id + "\n    BackingKey: [aa]\n": `line 3: unknown field "BackingKey" in an entry of Keys; expected one of KeyId,`,
+		"\n\nVersion: two":                        "line 3: Version must be a number",
+		"hello":                                   "line 1: the file must be a mapping",
+		"Aliases: 5":                              "line 1: Aliases must be a list",
+		"Keys:\n  Symmetric:\n    Aes: x":         "line 3: Aes must be a list",
+		"Keys:\n  - Tags:\n      a: [b]":          "line 3: a must be a string",
+		"Keys:\n  - NextKeyRotation: soon":        "line 2: NextKeyRotation must be a time",
+		"Keys:\n  - KeyId: a\n    Policy: {1: 2}": "line 2: key a: the field Policy: it cannot be written as JSON",
 		"Keys:\n  - KeyId: " + id + "\n    BackingKeys: [xx]\n":   "not hexadecimal",
-		"Keys:\n  - KeyId: " + id + "\n  - KeyId: " + id + "\n":   "twice",
+		"Keys:\n  - KeyId: " + id + "\n  - KeyId: " + id + "\n":   "line 3: key " + id + " is listed twice",
 		"Keys:\n  - KeyId: " + id + "\n    PrivateKeyPem: none\n": "no private key",
 	} {
 		if _, err := parseSeed([]byte(text)); err == nil || !strings.Contains(err.Error(), why) {

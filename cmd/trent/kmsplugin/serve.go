@@ -29,7 +29,7 @@ func Listen(path string) (net.Listener, error) {
 		return nil, fmt.Errorf("%s: the path of a socket has at most %d bytes", path, longestSocket)
 	}
 	if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSocket == 0 {
-		return nil, fmt.Errorf("%s is there and is no socket", path)
+		return nil, fmt.Errorf("%s exists and is not a socket", path)
 	}
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -96,7 +96,7 @@ func (p *Plugin) Serve(ctx context.Context, l net.Listener) error {
 func Ask(ctx context.Context, path string) (*api.StatusResponse, error) {
 	way, err := (&net.Dialer{}).DialContext(ctx, "unix", path)
 	if err != nil {
-		return nil, fmt.Errorf("no plugin answers: %w; does 'trent kubernetes-kms' run, with this socket?", err)
+		return nil, fmt.Errorf("no plugin answers: %w; is 'trent kubernetes-kms' running with this socket?", err)
 	}
 	defer func() { _ = way.Close() }()
 	connection, err := grpc.NewClient("passthrough:///"+path, grpc.WithAuthority("localhost"), grpc.WithTransportCredentials(insecure.NewCredentials()),

@@ -9,7 +9,7 @@ import (
 func TestPlace(t *testing.T) {
 	var typed struct{ Users []struct{ Name string } }
 	text := []byte("{\n\"Users\": [\n{\"Name\": 5}]}")
-	if err := Place(text, json.Unmarshal(text, &typed)); err == nil || err.Error() != "line 3: Users.Name must not be a number" {
+	if err := Place(text, json.Unmarshal(text, &typed)); err == nil || err.Error() != "line 3: Users.Name must be a string" {
 		t.Error(err)
 	}
 	for in, want := range map[string]string{
@@ -21,6 +21,28 @@ func TestPlace(t *testing.T) {
 		err := Place([]byte(in), json.Unmarshal([]byte(in), &x))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", in, err)
+		}
+	}
+}
+
+func TestPlaceNamesNoGoType(t *testing.T) {
+	for in, want := range map[string]string{
+		"[]":                                    "line 1: the file must be an object",
+		"{\n\"Users\": {}}":                     "line 2: Users must be a list",
+		"{\n\"Value\": 1}":                      "line 2: Value must be a base64 string",
+		"{\"Value\": \"?\"}":                    "a binary value is not valid base64",
+		"{\"Users\": [\"User\"],\n\"User\": 1}": `line 2: unknown field "User"`,
+		"{\n\"Users\": [\n":                     "line 2: unexpected end of the file; a closing bracket or quote is missing",
+		"":                                      "the file is empty",
+	} {
+		var file struct {
+			Users []string
+			Value []byte
+		}
+		d := json.NewDecoder(strings.NewReader(in))
+		d.DisallowUnknownFields()
+		if err := Place([]byte(in), d.Decode(&file)); err == nil || err.Error() != want {
+			t.Errorf("Place(%q) = %v, want %s", in, err, want)
 		}
 	}
 }

@@ -26,9 +26,9 @@ import (
 
 // Command returns trent access.
 func Command() *cobra.Command {
-	cmd := cli.Group("access", "Tell who can use a key, what a new policy would change, and why a call was refused",
+	cmd := cli.Group("access", "Show who can use a key, what a new policy would change, and why a call was denied",
 		whoCommand(), diffCommand(), whyCommand(), checkCommand())
-	cmd.Long = cmd.Short + ".\nThe commands read the environment of the AWS CLI. They end with 3 if they find what --fail-on\n" +
+	cmd.Long = cmd.Short + ".\n\nThe commands use the AWS CLI's environment variables. They exit with 3 if they find what --fail-on\n" +
 		"names, and with 1 if they fail or an answer is unknown."
 	return cmd
 }
@@ -65,7 +65,7 @@ func pages[Out any](ctx context.Context, operation string, in request, each func
 func explained(err error) error {
 	switch {
 	case iamclient.IsCode(err, "UnknownOperationException"):
-		return fmt.Errorf("the node is of a release before 0.3.0: %w", err)
+		return fmt.Errorf("the node runs a version older than 0.3.0: %w", err)
 	case iamclient.IsCode(err, "ValidationException"), iamclient.IsCode(err, "MalformedPolicyDocumentException"):
 		return exit.Usage(err)
 	}
@@ -154,11 +154,11 @@ var warningCodes = []string{
 func (f *findings) addFlag(cmd *cobra.Command, others ...string) {
 	known := slices.Concat(others, []string{"warnings", "none"}, warningCodes)
 	cmd.Flags().StringSliceVar(&f.failOn, "fail-on", append(slices.Clone(others[:min(len(others), 1)]), "warnings"),
-		"end with 3 if one of these is found: "+strings.Join(known, ", "))
+		"exit with 3 if any of these is found: "+strings.Join(known, ", "))
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		for _, name := range f.failOn {
 			if !slices.Contains(known, name) {
-				return exit.Usage(fmt.Errorf("--fail-on does not know %q; it knows %s", name, strings.Join(known, ", ")))
+				return exit.Usage(fmt.Errorf("--fail-on: unknown value %q; use %s", name, strings.Join(known, ", ")))
 			}
 		}
 		return nil
@@ -201,7 +201,7 @@ func readPolicy(path string) (string, error) {
 	return string(text), nil
 }
 
-const actionUsage = "only this action, such as kms:Decrypt or 'kms:ReEncrypt*'; more than one if repeated"
+const actionUsage = "only this action, such as kms:Decrypt or 'kms:ReEncrypt*' (repeatable)"
 
 func whoCommand() *cobra.Command {
 	var as cli.Format
@@ -210,7 +210,7 @@ func whoCommand() *cobra.Command {
 	var principal string
 	var all bool
 	cmd := &cobra.Command{
-		Use: "who KEY", Short: "List who can use a key: yes, no or only if, and by which statements", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "who KEY", Short: "List who can use a key, under which conditions and by which statements", Args: cli.Arguments(cobra.ExactArgs(1)),
 		Example: "  trent access who alias/orders --action kms:Decrypt",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var out *access.GetKeyAccessOutput
@@ -227,18 +227,25 @@ func whoCommand() *cobra.Command {
 				return err
 			}
 			f.sawWarnings(out.Warnings)
-			for _, row := range out.Principals {
-				f.unknown = f.unknown || slices.ContainsFunc(row.Access, func(a access.ActionAccess) bool { return a.Answer == "Unknown" })
+			for i := range out.Principals {
+				f.sawAccess(&out.Principals[i])
 			}
 			return cmp.Or(show(cmd.OutOrStdout(), as, out, func(p *printer) { p.who(out, all || principal != "") }), f.err())
 		},
 	}
 	cmd.Flags().StringSliceVar(&actions, "action", nil, actionUsage)
 	cmd.Flags().StringVar(&principal, "principal", "", "only this user or role, by name or ARN")
-	cmd.Flags().BoolVar(&all, "all", false, "also what is not allowed, and why")
+	cmd.Flags().BoolVar(&all, "all", false, "also show what is not allowed, and why")
 	f.addFlag(cmd)
 	cli.FormatFlag(cmd, &as)
 	return cmd
+}
+
+// sawAccess notes a verdict that is unknown, direct or indirect.
+func (f *findings) sawAccess(row *access.PrincipalAccess) {
+	f.unknown = f.unknown ||
+		slices.ContainsFunc(row.Access, func(a access.ActionAccess) bool { return a.Answer == "Unknown" }) ||
+		slices.ContainsFunc(row.Indirect, func(p access.Path) bool { return p.Answer == "Unknown" })
 }
 
 func (p *printer) who(out *access.GetKeyAccessOutput, refusals bool) {
@@ -267,7 +274,7 @@ func (p *printer) who(out *access.GetKeyAccessOutput, refusals bool) {
 			}
 		}
 		if row.MoreIndirect {
-			p.line("  further indirect ways are not shown")
+			p.line("  more indirect paths are not shown")
 		}
 	}
 	p.assumptions(out.Assumptions)
@@ -279,7 +286,7 @@ func diffCommand() *cobra.Command {
 	var actions []string
 	var old string
 	cmd := &cobra.Command{
-		Use: "diff KEY FILE", Short: "List who gains and who loses what if a key gets the policy in a file", Args: cli.Arguments(cobra.ExactArgs(2)),
+		Use: "diff KEY FILE", Short: "Show who would gain or lose access under a new key policy", Args: cli.Arguments(cobra.ExactArgs(2)),
 		Example: "  trent access diff alias/orders new-policy.json --fail-on Public,Lockout",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			in := request{"KeyId": args[0], "Actions": actions, "Limit": 1000}
@@ -311,7 +318,7 @@ func diffCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringSliceVar(&actions, "action", nil, actionUsage)
-	cmd.Flags().StringVar(&old, "old", "", "compare with the policy in this file instead of the one in force")
+	cmd.Flags().StringVar(&old, "old", "", "compare with the policy in this file instead of the current one")
 	f.addFlag(cmd, "gains", "losses")
 	cli.FormatFlag(cmd, &as)
 	return cmd
@@ -347,7 +354,7 @@ func checkCommand() *cobra.Command {
 	var f findings
 	var kind string
 	cmd := &cobra.Command{
-		Use: "check FILE", Short: "Warn of misspelt actions and of statements without effect in a policy", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "check FILE", Short: "Check a policy for misspelled actions and statements that have no effect", Args: cli.Arguments(cobra.ExactArgs(1)),
 		Example: "  trent access check --type Guardrail no-deletion.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := readPolicy(args[0])

@@ -25,7 +25,7 @@ func InventoryCommand() *cobra.Command {
 	var nodes bool
 	var node admin.Flags
 	cmd := &cobra.Command{
-		Use: "inventory", Short: "Write the account's keys and client credentials as CSV, JSON or a CycloneDX bill of materials",
+		Use: "inventory", Short: "Export keys and client credentials as CSV, JSON or a CycloneDX bill of materials",
 		Args:    cli.Arguments(cobra.NoArgs),
 		Example: "  trent inventory > keys.csv\n  trent inventory --format cyclonedx --nodes > cbom.json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,14 +47,13 @@ func InventoryCommand() *cobra.Command {
 				}
 				r.AddNodes(facts, &status)
 			}
-			progress, told := printer{w: cmd.ErrOrStderr()}, time.Now()
+			progress := cli.NewProgress(cmd)
 			err := pages(cmd.Context(), "ListKeyInventory", request{"Limit": 1000}, func(page *access.ListKeyInventoryOutput) access.Page {
-				if r.AddKeys(page.Keys); page.Truncated && time.Since(told) >= time.Second {
-					progress.line("Read %d of %d keys", len(r.Keys), page.KeyCount)
-					told = time.Now()
-				}
+				r.AddKeys(page.Keys)
+				progress.Show("Read %d of %d keys", len(r.Keys), page.KeyCount)
 				return page.Page
 			})
+			progress.Clear()
 			if err != nil {
 				return err
 			}
@@ -69,9 +68,9 @@ func InventoryCommand() *cobra.Command {
 			if err := cmp.Or(write(r, out), out.Flush()); err != nil {
 				return err
 			}
-			omissions := r.Omissions()
+			omissions, notes := r.Omissions(), printer{w: cmd.ErrOrStderr()}
 			for _, o := range omissions {
-				progress.line("Left out: %s", o)
+				notes.line("Left out: %s", o)
 			}
 			if len(omissions) > 0 {
 				return errors.New("the inventory is incomplete")

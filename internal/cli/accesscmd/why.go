@@ -15,7 +15,7 @@ import (
 func whyCommand() *cobra.Command {
 	var as cli.Format
 	cmd := &cobra.Command{
-		Use: "why EVENT-ID", Short: "Explain a refused call of the audit log; ends with 0 if today's policies allow it",
+		Use: "why EVENT-ID", Short: "Explain a denied call from the audit log; exits with 0 if it would be allowed now",
 		Args:    cli.Arguments(cobra.ExactArgs(1)),
 		Example: "  trent access why 1b4e28ba-2fa1-41d2-883f-0016d3cca427",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -31,9 +31,9 @@ type Flags struct {
 // Add adds the flags to a command.
 func (f *Flags) Add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.Config, "config", "", config.Usage)
-	cmd.Flags().StringVar(&f.Socket, "socket", "", "the node's admin socket (default: the configuration's)")
+	cmd.Flags().StringVar(&f.Socket, "socket", "", "path of the node's admin socket (default: from the configuration)")
 	if !f.Local {
-		cmd.Flags().StringVar(&f.Endpoint, "endpoint", "", "URL of any node's API, instead of this machine's socket; signs with the environment's credentials ("+EndpointEnv+")")
+		cmd.Flags().StringVar(&f.Endpoint, "endpoint", "", "URL of any node's API, instead of the admin socket; uses credentials from the environment ("+EndpointEnv+")")
 	}
 	cli.FormatFlag(cmd, &f.format)
 }
@@ -71,7 +71,7 @@ func (f *Flags) Send(ctx context.Context, method, path string, body []byte) (io.
 	}}}
 	resp, err := client.Do(r)
 	if err != nil {
-		return nil, fmt.Errorf("the node does not answer on %s; is it running, and do you have the permissions of its user? %w", socket, err)
+		return nil, fmt.Errorf("cannot connect to the node at %s; check that it is running and that you are its user or root: %w", socket, err)
 	}
 	return adminAnswer(resp)
 }

@@ -65,6 +65,23 @@ func (f timeValue) Set(v string) error {
 	return nil
 }
 
+// timeText is a timeValue for the operator API, which takes RFC 3339. Empty means no limit.
+type timeText struct{ to *string }
+
+func (f timeText) String() string { return *f.to }
+func (timeText) Type() string     { return "time" }
+func (f timeText) Set(v string) error {
+	if *f.to = ""; v == "" {
+		return nil
+	}
+	var t shape.Opt[time.Time]
+	if err := (timeValue{&t}).Set(v); err != nil {
+		return err
+	}
+	*f.to = t.Value.UTC().Format(time.RFC3339Nano)
+	return nil
+}
+
 // parseLength reads a positive duration, which may be in days.
 func parseLength(v string) (time.Duration, error) {
 	if days, ok := strings.CutSuffix(v, "d"); ok {
@@ -87,11 +104,11 @@ func auditEventsCommand() *cobra.Command {
 		limit int
 	)
 	cmd := &cobra.Command{
-		Use: "events", Short: "Find your account's records; newest first, one JSON record per line", Args: cli.Arguments(cobra.NoArgs),
+		Use: "events", Short: "Search your account's audit log; prints one JSON record per line, newest first", Args: cli.Arguments(cobra.NoArgs),
 		Example: "  trent audit events --key alias/orders --event decrypt --from 7d",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 {
-				return exit.Usage(fmt.Errorf("--limit is %d; it is at least 1", limit))
+				return exit.Usage(fmt.Errorf("--limit is %d; it must be at least 1", limit))
 			}
 			told := notes{to: cmd.ErrOrStderr()}
 			for {
@@ -138,13 +155,13 @@ func auditUsageCommand() *cobra.Command {
 		form   cli.Format
 	)
 	cmd := &cobra.Command{
-		Use: "usage", Short: "Show the calls of your account or of a key over time, with the busiest keys and callers", Args: cli.Arguments(cobra.NoArgs),
+		Use: "usage", Short: "Show calls over time for your account or a key, with the busiest keys and callers", Args: cli.Arguments(cobra.NoArgs),
 		Example: "  trent audit usage\n  trent audit usage --key alias/orders --from 30d",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if period != "" {
 				d, err := parseLength(period)
 				if err != nil || d > 90*24*time.Hour || d%time.Minute != 0 {
-					return exit.Usage(fmt.Errorf("--period is %q; it is whole minutes up to 90 days, such as 5m, 1h or 1d", period))
+					return exit.Usage(fmt.Errorf("--period is %q; it must be whole minutes up to 90 days, such as 5m, 1h or 1d", period))
 				}
 				in.Period = shape.Some(int32(d.Seconds()))
 			}
@@ -166,9 +183,9 @@ func auditUsageCommand() *cobra.Command {
 	cli.FormatFlag(cmd, &form)
 	flags := cmd.Flags()
 	flags.Var(textValue{&in.KeyID}, "key", keyHelp+" (default: the whole account)")
-	flags.Var(timeValue{&in.StartTime}, "from", "start, by default a day ago"+timeHelp)
-	flags.Var(timeValue{&in.EndTime}, "to", "end, by default now")
-	flags.StringVar(&period, "period", "", "length of a row, such as 5m (default: 1h within the last day, else 1d)")
+	flags.Var(timeValue{&in.StartTime}, "from", "start time (default: a day ago)"+timeHelp)
+	flags.Var(timeValue{&in.EndTime}, "to", "end time (default: now)")
+	flags.StringVar(&period, "period", "", "time per row, such as 5m (default: 1h within the last day, else 1d)")
 	flags.StringSliceVar(&in.Operations, "event", nil, "count only these operations over time")
 	return cmd
 }

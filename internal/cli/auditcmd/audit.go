@@ -21,7 +21,7 @@ import (
 
 // Command returns trent audit.
 func Command() *cobra.Command {
-	return cli.Group("audit", "Read and verify audit logs", auditVerifyCommand(), auditSearchCommand(), auditLookupCommand(), auditUsesCommand(), auditTailCommand(),
+	return cli.Group("audit", "Search and verify audit logs", auditVerifyCommand(), auditSearchCommand(), auditLookupCommand(), auditUsesCommand(), auditTailCommand(),
 		auditEventsCommand(), auditUsageCommand())
 }
 
@@ -32,17 +32,19 @@ type verified struct {
 }
 
 // errFindings is the error of a verification that found something.
-var errFindings = errors.New("the audit log was changed, cut off or damaged; see the findings")
+var errFindings = errors.New("the audit log was modified, truncated or corrupted; see the findings")
 
 func auditVerifyCommand() *cobra.Command {
 	var (
 		form      cli.Format
 		key, head string
+		verbose   bool
 	)
 	cmd := &cobra.Command{
-		Use:   "verify DIRECTORY",
-		Short: "Verify the hash chain and the signed heads of an audit log, offline",
-		Args:  cli.Arguments(cobra.ExactArgs(1)),
+		Use:     "verify DIRECTORY",
+		Short:   "Verify an audit log's hash chain and signatures, offline",
+		Args:    cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent audit verify /var/log/trent",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			check, err := node.AuditVerifier(key, args[0])
 			if err != nil {
@@ -52,7 +54,11 @@ func auditVerifyCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
-			r, err := audit.Verify(cmd.Context(), args[0], audit.VerifyOptions{VerifyHead: check, Heads: heads})
+			progress := cli.NewProgress(cmd)
+			r, err := audit.Verify(cmd.Context(), args[0], audit.VerifyOptions{VerifyHead: check, Heads: heads, Progress: func(done, total int) {
+				progress.Show("Verifying file %d of %d", done+1, total)
+			}})
+			progress.Clear()
 			if err != nil {
 				return err
 			}
@@ -63,12 +69,12 @@ func auditVerifyCommand() *cobra.Command {
 				fmt.Fprintln(cmd.ErrOrStderr(), "signatures were not checked: there is no "+node.AuditKeyFile+" next to the log; give it with --audit-key")
 			}
 			if heads == nil {
-				fmt.Fprintln(cmd.ErrOrStderr(), "a missing end would not be detected: there is no "+node.AuditHeadFile+" next to the log; give it with --audit-head")
+				fmt.Fprintln(cmd.ErrOrStderr(), "truncation would not be detected: there is no "+node.AuditHeadFile+" next to the log; give it with --audit-head")
 			}
 			if form == cli.FormatJSON {
 				err = json.NewEncoder(cmd.OutOrStdout()).Encode(verified{r, r.OK()})
 			} else {
-				err = printReport(cmd.OutOrStdout(), &r)
+				err = printReport(cmd.OutOrStdout(), &r, verbose)
 			}
 			if err == nil && !r.OK() {
 				err = errFindings
@@ -77,20 +83,22 @@ func auditVerifyCommand() *cobra.Command {
 		},
 	}
 	cli.FormatFlag(cmd, &form)
-	cmd.Flags().StringVar(&key, "audit-key", "", "public key of the region's audit heads (default: "+node.AuditKeyFile+" next to DIRECTORY)")
-	cmd.Flags().StringVar(&head, "audit-head", "", "newest head that the node has committed; reveals a missing end (default: "+node.AuditHeadFile+" next to DIRECTORY)")
+	cli.VerboseFlag(cmd, &verbose, "the numbers of files, heads and signatures")
+	cmd.Flags().StringVar(&key, "audit-key", "", "public key that verifies the audit log's signatures (default: "+node.AuditKeyFile+" next to DIRECTORY)")
+	cmd.Flags().StringVar(&head, "audit-head", "", "the node's latest committed head, which reveals truncation (default: "+node.AuditHeadFile+" next to DIRECTORY)")
 	return cmd
 }
 
 func auditSearchCommand() *cobra.Command {
 	var f audit.Filter
 	cmd := &cobra.Command{
-		Use:   "search DIRECTORY",
-		Short: "Find records by key, event, principal or id; newest first, one JSON record per line",
-		Args:  cli.Arguments(cobra.ExactArgs(1)),
+		Use:     "search DIRECTORY",
+		Short:   "Search an audit log directory offline; prints one JSON record per line, newest first",
+		Args:    cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent audit search /var/log/trent --event ScheduleKeyDeletion",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.Limit < 1 {
-				return exit.Usage(fmt.Errorf("--limit is %d; it is at least 1", f.Limit))
+				return exit.Usage(fmt.Errorf("--limit is %d; it must be at least 1", f.Limit))
 			}
 			if end, err := audit.End(args[0]); err != nil || end == (audit.Position{}) {
 				return errors.Join(err, node.NoLogError(args[0]))
@@ -131,9 +139,12 @@ func auditSearchCommand() *cobra.Command {
 }
 
 // printReport prints a verification for people. Its last line is the verdict, or with findings the command's error.
-func printReport(out io.Writer, r *audit.Report) error {
-	err := terminal.Say(out, "node %s: %s, %s (%d to %d), %s and %s checked, sealed up to %d\n", r.Node, cli.Count(r.Segments, "segment"),
-		cli.Count(int(r.Records), "record"), r.FirstSeq, r.LastSeq, cli.Count(r.HeadsChecked, "head"), cli.Count(r.SignaturesChecked, "signature"), r.SealedSeq)
+func printReport(out io.Writer, r *audit.Report, verbose bool) error {
+	var err error
+	if verbose || !r.OK() {
+		err = terminal.Say(out, "node %s: %s, %s (%d to %d), %s and %s checked, signed up to %d\n", r.Node, cli.Count(r.Segments, "file"),
+			cli.Count(int(r.Records), "record"), r.FirstSeq, r.LastSeq, cli.Count(r.HeadsChecked, "head"), cli.Count(r.SignaturesChecked, "signature"), r.SealedSeq)
+	}
 	for _, f := range r.Findings {
 		err = errors.Join(err, terminal.Say(out, "finding: %s\n", f))
 	}
@@ -141,12 +152,18 @@ func printReport(out io.Writer, r *audit.Report) error {
 		err = errors.Join(err, terminal.Say(out, "set aside by a recovery: %s\n", name))
 	}
 	if r.OK() {
-		chained := "" // anybody who can write to the folder can rewrite the chain
-		if r.SealedSeq < r.LastSeq {
-			chained = fmt.Sprintf("; the hash chain alone vouches for records %d to %d", max(r.SealedSeq+1, r.FirstSeq), r.LastSeq)
+		signed := "all signed" // anybody who can write to the folder can rewrite the rest of the chain
+		switch {
+		case r.SealedSeq < max(r.FirstSeq, 1):
+			signed = "none signed yet"
+		case r.SealedSeq < r.LastSeq:
+			signed = fmt.Sprintf("the last %d not signed yet", r.LastSeq-r.SealedSeq)
 		}
-		err = errors.Join(err, terminal.Say(out, "The log of node %s is intact: %s, %s, %s%s.\n", cmp.Or(r.Node, "unknown"),
-			cli.Count(r.Segments, "file"), cli.Count(int(r.Records), "record"), cli.Count(r.HeadsChecked, "head"), chained))
+		if r.SealedSeq > 0 && r.SignaturesChecked == 0 {
+			signed += " (signatures not checked)"
+		}
+		err = errors.Join(err, terminal.Say(out, "Audit log of node %s: %s, chain intact, %s.\n", cmp.Or(r.Node, "unknown"),
+			cli.Count(int(r.Records), "record"), signed))
 	}
 	return err
 }

@@ -27,7 +27,7 @@ func TestVerifyVerdict(t *testing.T) {
 	dir := clitest.AuditLog(t, "n1", map[uint64]string{1: `"eventName":"Decrypt"`, 2: `"eventName":"Encrypt"`})
 	out, err := run("verify", dir)
 	lines := strings.Split(strings.TrimSpace(out), "\n")
-	if last := lines[len(lines)-1]; err != nil || last != "The log of node n1 is intact: 1 file, 2 records, 1 head; the hash chain alone vouches for records 1 to 2." {
+	if last := lines[len(lines)-1]; err != nil || last != "Audit log of node n1: 2 records, chain intact, none signed yet." {
 		t.Errorf("%v: %s", err, out)
 	}
 	var report struct {

@@ -42,7 +42,8 @@ func TestAuditLookupAndTail(t *testing.T) {
 	}{
 		{[]string{"--event", "DescribeKey", "--limit", "1000"}, calls}, {[]string{"--event", "DescribeKey", "--limit", "120"}, 120},
 		{[]string{"--key", *key.KeyMetadata.KeyId, "--event", "CreateKey"}, 1}, {[]string{"--principal", "arn:aws:iam::111122223333:root", "--event", "CreateKey"}, 1},
-		{[]string{"--event", "DescribeKey", "--from", "2999-01-01T00:00:00Z"}, 0}, {[]string{"--event", "Sign"}, 0},
+		{[]string{"--event", "DescribeKey", "--from", "2999-01-01T00:00:00Z"}, 0},
+		{[]string{"--event", "DescribeKey", "--to", "7d"}, 0}, {[]string{"--event", "DescribeKey", "--from", "7d", "--limit", "1"}, 1}, {[]string{"--event", "Sign"}, 0},
 	} {
 		out, err := s.Trent(s.ID, s.Secret, append([]string{"audit", "lookup"}, c.args...)...)
 		if got := strings.Count(out, "}\n"); err != nil || got != c.want {
@@ -103,7 +104,7 @@ func TestAuditLookupAndTail(t *testing.T) {
 		}
 	}()
 	s.Stop() // a stream does not hold up the node's end
-	if err := <-ended; err == nil || !strings.Contains(err.Error(), "ended the stream") {
+	if err := <-ended; err == nil || !strings.Contains(err.Error(), "closed the stream") {
 		t.Errorf("the tail ended with %v", err)
 	}
 }

@@ -39,8 +39,8 @@ func (f *auditFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.query.AccessKeyID, "access-key-id", "", "access key id of the caller")
 	flags.StringVar(&f.query.AccountID, "account", "", "account that the record belongs to")
 	flags.StringVar(&f.query.ErrorCode, "error", "", "error code, such as AccessDenied")
-	flags.StringVar(&f.query.From, "from", "", "not before this time (2026-01-31T12:00:00Z)")
-	flags.StringVar(&f.query.To, "to", "", "before this time")
+	flags.Var(timeText{&f.query.From}, "from", "not before this time"+timeHelp)
+	flags.Var(timeText{&f.query.To}, "to", "before this time")
 }
 
 func auditLookupCommand() *cobra.Command {
@@ -49,10 +49,11 @@ func auditLookupCommand() *cobra.Command {
 		limit int
 	)
 	cmd := &cobra.Command{
-		Use: "lookup", Short: "Find records in the logs of all nodes; newest first, each once, one JSON record per line", Args: cli.Arguments(cobra.NoArgs),
+		Use: "lookup", Short: "Search the audit logs of all nodes; prints one JSON record per line, newest first", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent audit lookup --key alias/orders --event Decrypt --from 7d",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 {
-				return exit.Usage(fmt.Errorf("--limit is %d; it is at least 1", limit))
+				return exit.Usage(fmt.Errorf("--limit is %d; it must be at least 1", limit))
 			}
 			told := notes{to: cmd.ErrOrStderr()}
 			for {
@@ -88,7 +89,8 @@ func auditTailCommand() *cobra.Command {
 		oldest bool
 	)
 	cmd := &cobra.Command{
-		Use: "tail", Short: "Follow the records of all nodes as they are written, each once, one JSON record per line", Args: cli.Arguments(cobra.NoArgs),
+		Use: "tail", Short: "Follow the audit logs of all nodes; prints one JSON record per line", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent audit tail --error AccessDenied",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if oldest {
 				f.query.Begin = "oldest"
@@ -103,11 +105,11 @@ func auditTailCommand() *cobra.Command {
 			if cmd.Context().Err() != nil || errors.Is(err, context.Canceled) {
 				return nil // the reader has stopped
 			}
-			return errors.Join(errors.New("the node has ended the stream; follow another node"), err)
+			return errors.Join(errors.New("the node closed the stream; connect to another node"), err)
 		},
 	}
 	f.add(cmd)
-	cmd.Flags().BoolVar(&oldest, "oldest", false, "begin with the oldest record instead of the next new one")
+	cmd.Flags().BoolVar(&oldest, "oldest", false, "start with the oldest record instead of the next new one")
 	return cmd
 }
 
@@ -124,7 +126,7 @@ func follow(from *bufio.Reader, out, notes io.Writer) error {
 		case !bytes.HasPrefix(line, []byte(`{"gap":`)) || json.Unmarshal(line, &note) != nil:
 			_, err = out.Write(line)
 		case note.Gap.Reason == audit.GapUnreachable:
-			err = terminal.Say(notes, "Node %s does not answer. Its records will follow when it does.\n", note.Gap.Node)
+			err = terminal.Say(notes, "Node %s is unreachable. Its records will follow when it is back.\n", note.Gap.Node)
 		default:
 			err = terminal.Say(notes, "%s\n", note.Gap.String())
 		}

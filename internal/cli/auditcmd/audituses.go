@@ -18,7 +18,7 @@ func auditUsesCommand() *cobra.Command {
 	var f admin.Flags
 	var from, to string
 	cmd := &cobra.Command{
-		Use: "uses KEY", Short: "Show who used a key, how often and when last, from the logs of all nodes", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "uses KEY", Short: "Show who used a key, how often and when", Args: cli.Arguments(cobra.ExactArgs(1)),
 		Example: "  trent audit uses alias/orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			out, err := operator.ListKeyUses.Call(cmd.Context(), &f, operator.AuditQuery{Key: args[0], From: from, To: to})
@@ -44,8 +44,8 @@ func auditUsesCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().StringVar(&from, "from", "", "not before this time (2026-01-31T12:00:00Z)")
-	cmd.Flags().StringVar(&to, "to", "", "before this time")
+	cmd.Flags().Var(timeText{&from}, "from", "not before this time"+timeHelp)
+	cmd.Flags().Var(timeText{&to}, "to", "before this time")
 	return cmd
 }
 

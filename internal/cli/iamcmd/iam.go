@@ -25,7 +25,7 @@ import (
 
 // Command returns trent iam.
 func Command() *cobra.Command {
-	cmd := cli.Group("iam", "Look at users, groups, roles and policies, move them, and ask why a call is allowed or denied",
+	cmd := cli.Group("iam", "List, export and import IAM identities, and simulate policies",
 		iamUsersCommand(), iamKeysCommand(), iamProvidersCommand(), iamProviderKeysCommand(), iamServiceCommand(), iamExportCommand(), iamImportCommand(),
 		iamSimulateCommand())
 	cmd.Long = cmd.Short + ". The commands call the same API\n" +
@@ -48,6 +48,7 @@ func withIAM(run func(context.Context, *iamclient.Client, io.Writer) error) func
 func iamUsersCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "users", Short: "List the users with their groups, policies and boundaries", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent iam users",
 		RunE: withIAM(func(ctx context.Context, c *iamclient.Client, out io.Writer) error {
 			all, err := c.Details(ctx)
 			if err != nil {
@@ -86,6 +87,7 @@ func nonEmpty(s string) []string {
 func iamKeysCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "keys", Short: "List the access keys of all users", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent iam keys",
 		RunE: withIAM(func(ctx context.Context, c *iamclient.Client, out io.Writer) error {
 			all, err := c.Details(ctx)
 			if err != nil {
@@ -110,15 +112,17 @@ func iamKeysCommand() *cobra.Command {
 
 func iamExportCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "export", Short: "Write users, groups, roles, policies and providers as JSON, without credentials", Args: cli.Arguments(cobra.NoArgs),
-		RunE: withIAM(iamfile.Export),
+		Use: "export", Short: "Export users, groups, roles, policies and providers as JSON, without credentials", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent iam export > identities.json",
+		RunE:    withIAM(iamfile.Export),
 	}
 }
 
 func iamImportCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "import FILE", Short: "Bring users, groups, roles, policies and providers from a file of trent iam export; nothing is removed",
-		Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "import FILE", Short: "Import a file written by trent iam export; nothing is removed",
+		Args:    cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent iam import identities.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := textfile.Read(args[0])
 			if err != nil {
@@ -167,14 +171,14 @@ func iamSimulateCommand() *cobra.Command {
 	var actions, resources, assumed []string
 	cmd := &cobra.Command{
 		Use:   "simulate",
-		Short: "Explain step by step whether a user or role may do something",
+		Short: "Explain step by step whether a user or role is allowed an action",
 		Example: "  trent iam simulate --principal arn:aws:iam::111122223333:user/ann --action kms:Decrypt \\\n" +
 			"    --resource arn:aws:kms:us-east-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab \\\n" +
 			"    --context kms:EncryptionContext:tenant=acme",
 		Args: cli.Arguments(cobra.NoArgs),
 		RunE: withIAM(func(ctx context.Context, c *iamclient.Client, out io.Writer) error {
 			if principal == "" || len(actions) == 0 {
-				return exit.Usage(errors.New("--principal and --action are needed"))
+				return exit.Usage(errors.New("--principal and --action are required"))
 			}
 			exist, err := ActionsOf(actions)
 			if err != nil {
@@ -193,9 +197,9 @@ func iamSimulateCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&principal, "principal", "", "ARN of a user, group or role")
-	f.StringSliceVar(&actions, "action", nil, "action, such as kms:Decrypt, or a pattern of some; more than one if repeated")
-	f.StringSliceVar(&resources, "resource", nil, "ARN of a resource, or a key id or alias; * if not given; more than one if repeated")
-	f.StringArrayVar(&assumed, "context", nil, "condition key and value, as KEY=VALUE; more than one if repeated")
+	f.StringSliceVar(&actions, "action", nil, "action, such as kms:Decrypt, or a pattern (repeatable)")
+	f.StringSliceVar(&resources, "resource", nil, "resource ARN, key ID or alias (repeatable; default: *)")
+	f.StringArrayVar(&assumed, "context", nil, "condition key and value, as KEY=VALUE (repeatable)")
 	cli.FormatFlag(cmd, &as)
 	return cmd
 }
@@ -266,7 +270,7 @@ func (s *simulated) print(out io.Writer, as cli.Format) (err error) {
 			_ = terminal.Say(out, "  statement: %s %s in %s\n", m.Effect, quoted(m.Sid), m.Policy)
 		}
 		if p, onKey := policy.PermissionFor(r.Action, policy.ResourceKey); r.Resource == "*" && r.Decision == "allowed" && onKey && p.KeyPolicy {
-			_ = terminal.Say(out, "  no key policy was asked: name a key with --resource\n")
+			_ = terminal.Say(out, "  no key policy was evaluated: name a key with --resource\n")
 		}
 		for _, key := range r.Missing {
 			_ = terminal.Say(out, "  not known: %s (give it with --context)\n", key)

@@ -92,7 +92,7 @@ func TestSimulateCommand(t *testing.T) {
 		t.Errorf("all actions, of which one is denied: %v, %s", err, out)
 	}
 	for action, warned := range map[string]bool{"kms:Decrypt": true, "kms:ListKeys": false, "iam:GetUser": false} {
-		if out, err := simulate(action, "*"); err != nil || strings.Contains(out, "no key policy was asked") != warned {
+		if out, err := simulate(action, "*"); err != nil || strings.Contains(out, "no key policy was evaluated") != warned {
 			t.Errorf("%s without a key: %v, %s", action, err, out)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 func iamProvidersCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "providers", Short: "List the OpenID Connect providers and where their keys come from", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent iam providers",
 		RunE: withIAM(func(ctx context.Context, c *iamclient.Client, out io.Writer) error {
 			all, err := c.Providers(ctx)
 			if err != nil {
@@ -47,11 +48,12 @@ const maxKeySetFile = 1 << 20
 func iamProviderKeysCommand() *cobra.Command {
 	var fetch bool
 	cmd := &cobra.Command{
-		Use: "provider-keys ARN [FILE]", Short: "Give an OpenID Connect provider its keys in a file, or fetch them from the issuer again",
-		Long: "Give an OpenID Connect provider the key set of its issuer (a JSON Web Key Set) in a file, for sites from which the\n" +
-			"issuer cannot be reached: nothing is fetched from then on, and new keys of the issuer need a new file.\n" +
-			"With --fetch the keys come from the issuer again.",
-		Args: cli.Arguments(cobra.RangeArgs(1, 2)),
+		Use: "provider-keys ARN [FILE]", Short: "Set an OpenID Connect provider's keys from a file, or fetch them from the issuer again",
+		Long: "Set an OpenID Connect provider's keys from a JSON Web Key Set file, for sites that cannot reach the\n" +
+			"issuer. Trent then stops fetching keys, so load a new file whenever the issuer rotates them. --fetch\n" +
+			"switches back to fetching from the issuer.",
+		Args:    cli.Arguments(cobra.RangeArgs(1, 2)),
+		Example: "  trent iam provider-keys arn:aws:iam::111122223333:oidc-provider/sso.example.com jwks.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if fetch == (len(args) == 2) {
 				return exit.Usage(errors.New("give either a FILE or --fetch"))

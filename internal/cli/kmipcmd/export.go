@@ -37,7 +37,7 @@ func exportCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&e.certificate, "certificate", "", "file with a client certificate that the server knows")
 	f.StringVar(&e.key, "key", "", "file with its key")
-	f.StringVar(&e.caFile, "ca-file", "", "file with the authority of the server's certificate (default: the system's)")
+	f.StringVar(&e.caFile, "ca-file", "", "file with the CA of the server's certificate (default: the system's)")
 	f.StringVar(&e.serverName, "server-name", "", "name in the server's certificate (default: the host of SERVER)")
 	f.StringVar(&e.version, "kmip-version", "1.4", "version to speak, 1.0 to 1.4")
 	return cmd

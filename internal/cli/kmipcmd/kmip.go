@@ -62,7 +62,7 @@ func (p *pinning) flags(cmd *cobra.Command, dir string) {
 	f.StringVar(&p.dir, "dir", "", "folder for a new certificate, its key and the client's settings (default "+dir+")")
 	f.IntVar(&p.days, "days", enrol.DefaultDays, "how long a new certificate is valid")
 	f.StringVar(&p.server, "server", "", "address of the KMIP listener (default: the host of the API, port 5696)")
-	f.StringVar(&p.caFile, "ca-file", "", "file with the authority of the listener's certificate (default: AWS_CA_BUNDLE)")
+	f.StringVar(&p.caFile, "ca-file", "", "file with the CA of the listener's certificate (default: AWS_CA_BUNDLE)")
 }
 
 // prepare finds all mistakes of the command line before anything is changed.

@@ -29,9 +29,9 @@ func Command() *cobra.Command {
 		log                      = cli.FormatText
 	)
 	cmd := &cobra.Command{
-		Use: "kubernetes-kms", Short: "Encrypt the secrets of a Kubernetes cluster under a KMS key", Args: cli.Arguments(cobra.NoArgs),
-		Long: "Encrypt the secrets of a Kubernetes cluster under a KMS key. This is the plugin that API servers call over a Unix socket (KMS\n" +
-			"v2). It finds credentials where every AWS SDK does, and needs the permissions kms:Encrypt and kms:Decrypt. See\n" +
+		Use: "kubernetes-kms", Short: "Run the KMS v2 plugin that encrypts Kubernetes secrets", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Run the KMS v2 plugin that encrypts Kubernetes secrets with a KMS key. API servers call it over a\n" +
+			"Unix socket. It finds credentials as the AWS SDKs do, and needs kms:Encrypt and kms:Decrypt. See\n" +
 			"docs/guides/kubernetes.md.",
 		Example: "  trent kubernetes-kms --key alias/kubernetes --endpoint https://kms.example.internal:7600 --region eu-central-1",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -55,7 +55,7 @@ func Command() *cobra.Command {
 	f.StringVar(&endpoint, "endpoint", "", "URL of the key service (default: AWS_ENDPOINT_URL_KMS, or the profile's)")
 	f.StringVar(&region, "region", "", "region of the key (default: AWS_REGION, or the profile's)")
 	f.StringToStringVar(&p.Context, "encryption-context", nil, "encryption context, NAME=VALUE: for policies and the audit log; it can be changed later")
-	f.DurationVar(&p.Patience, "grace-period", time.Hour, "how long to report to API servers that all is well while the key service does not answer")
+	f.DurationVar(&p.Patience, "grace-period", time.Hour, "how long to keep reporting healthy while the key service is unreachable")
 	cli.RenamedFlag(cmd, "patience", "grace-period")
 	f.Var(&log, "log-format", "text or json")
 	_ = cmd.MarkFlagRequired("key") // fails for unknown flags only
@@ -97,7 +97,8 @@ func tellSystemd(message string) error {
 // pluginStatusCommand is for probes and people.
 func pluginStatusCommand(socket *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Ask the plugin for its status as an API server does; fails unless all is well", Args: cli.Arguments(cobra.NoArgs),
+		Use: "status", Short: "Check the plugin's health as an API server does", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent kubernetes-kms status",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), 3*time.Second)
 			defer cancel()

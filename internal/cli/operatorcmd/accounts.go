@@ -14,12 +14,13 @@ import (
 )
 
 func accountCommand() *cobra.Command {
-	return cli.Group("account", "Accounts of the region: each has keys, identities and quotas of its own", accountCreateCommand(), accountListCommand())
+	return cli.Group("account", "Manage accounts, each with its own keys, identities and quotas", accountCreateCommand(), accountListCommand())
 }
 
 func accountCreateCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
-		Use: "create ID", Short: "Create an account; the credentials of its root user are shown once", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "create ID", Short: "Create an account and print its root credentials once", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent operator account create 444455556666",
 	}, operator.CreateAccount, func(args []string) operator.AccountRequest {
 		return operator.AccountRequest{ID: args[0]}
 	}, func(w io.Writer, a *region.NewAccount) error {
@@ -31,7 +32,8 @@ func accountCreateCommand() *cobra.Command {
 
 func accountListCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
-		Use: "list", Short: "List the accounts with the number of their customer managed keys", Args: cli.Arguments(cobra.NoArgs),
+		Use: "list", Short: "List accounts and their number of customer managed keys", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator account list",
 	}, operator.ListAccounts, nil, func(out io.Writer, all []region.AccountInfo) error {
 		t := cli.NewTable(out, "ACCOUNT\tKEYS\tCREATED\tOPERATOR")
 		for _, a := range all {

@@ -16,9 +16,11 @@ import (
 func approveCertificateCommand() *cobra.Command {
 	var dryRun bool
 	cmd := admin.Command(&cobra.Command{
-		Use: "approve-certificate USER-ARN CERTIFICATE-ID", Short: "Confirm that a client certificate is a user's, and activate it",
-		Long: "Confirm that a client certificate is a user's, and activate it. This is for appliances that do not give their key away.\n" +
-			"First compare the fingerprint with the appliance's, and ask its owner: it will keep its keys in that user's account.",
+		Use: "approve-certificate USER-ARN CERTIFICATE-ID", Short: "Approve a user's client certificate and activate it",
+		Long: "Approve a user's client certificate and activate it. Use this for appliances that cannot export\n" +
+			"their private key.\n\n" +
+			"First compare the fingerprint with the appliance's, and check with its owner: the appliance will\n" +
+			"store its keys in that user's account.",
 		Example: "  trent operator approve-certificate arn:aws:iam::111122223333:user/vcenter TA7SMP42TDN5Z26OBPJE7EXAMPLE2345 --dry-run",
 		Args:    cli.Arguments(cobra.ExactArgs(2)),
 	}, operator.ApproveCertificate, func(args []string) operator.ApproveCertificateRequest {
@@ -31,6 +33,6 @@ func approveCertificateCommand() *cobra.Command {
 		return terminal.Say(w, "user     %s\nsubject  %s\nSHA-256  %s\nexpires  %s\n\n%s\n",
 			a.User, a.Subject, a.Fingerprint, a.Expires.UTC().Format(time.RFC3339), result)
 	})
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the certificate and do nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the certificate without approving it")
 	return cmd
 }

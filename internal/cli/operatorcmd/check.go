@@ -38,9 +38,12 @@ func checkCommand() *cobra.Command {
 	var path string
 	var form cli.Format
 	cmd := &cobra.Command{
-		Use: "check", Short: "Test a configuration and the files that it names, and change nothing", Args: cli.Arguments(cobra.NoArgs),
-		Long: "Test a configuration and the files that it names, and change nothing. Run it as the node's user. It tries the PIN\n" +
-			"or the seal. A PKCS#11 token gets a PIN only if it has counted no wrong one, and a refused PIN file is remembered.",
+		Use: "check", Short: "Check a configuration and the files it refers to", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Check a configuration and the files it refers to, without changing anything. Run it as the node's\n" +
+			"user.\n\n" +
+			"The check tries the PIN or seal. To avoid locking a PKCS#11 token, it skips the PIN if the token has\n" +
+			"counted a failed login, and it remembers a PIN file that was refused.",
+		Example: "  trent operator check --config /etc/trent/node.hcl",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			found, err := config.Find(path)
 			if err != nil {
@@ -89,7 +92,7 @@ func (r *checkReport) print(out io.Writer, form cli.Format) error {
 	if len(r.Problems) > 0 {
 		return nil
 	}
-	return terminal.Say(out, "%s is a valid configuration of a node in region %s\n", r.File, r.Region)
+	return terminal.Say(out, "%s is a valid configuration for a node in region %s\n", r.File, r.Region)
 }
 
 // problems returns what would keep the node from starting or working, each problem with its setting.
@@ -122,7 +125,7 @@ func problems(ctx context.Context, cfg *config.File) (all []error) {
 	}
 	for id, c := range node.Clusters(cfg, slog.New(slog.DiscardHandler)) {
 		if a, err := c.Probe(ctx); a.Zones < 2 {
-			problem := fmt.Errorf("hsm_cluster %q: %d HSMs answer, in %d zones; new keys need two", id, a.HSMs, a.Zones)
+			problem := fmt.Errorf("hsm_cluster %q: %d HSMs are reachable, in %d zones; new keys need two zones", id, a.HSMs, a.Zones)
 			if err != nil {
 				problem = fmt.Errorf("%w: %w", problem, err) // in one line
 			}
@@ -184,7 +187,7 @@ func writable(dir string) error {
 			return fmt.Errorf("%s is not a directory", dir)
 		}
 		if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
-			return fmt.Errorf("this user (%d) may not write into %s: %w", os.Geteuid(), dir, err)
+			return fmt.Errorf("this user (%d) cannot write to %s: %w", os.Geteuid(), dir, err)
 		}
 		return nil
 	}

@@ -26,15 +26,16 @@ func envCommand() *cobra.Command {
 	var credentials bool
 	var host, ca, account string
 	cmd := &cobra.Command{
-		Use: "env", Short: "Print what a client of the region needs, as shell commands", Args: cli.Arguments(cobra.NoArgs),
-		Long: "Print what a client of the region needs, as shell commands: endpoints, region and the certificate authority to trust. They work in\n" +
-			"every POSIX shell, on this machine and others.\n\n" +
-			"With --credentials, on a node's own machine, it adds credentials of the account's root user for an hour. This is audited, and\n" +
-			"they are stored nowhere. They work for KMS and STS; IAM requires the root user's own access key, as in AWS.",
+		Use: "env", Short: "Print the shell environment for a client of the region", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Print the shell environment for a client of the region: endpoints, region and CA certificate. It\n" +
+			"works in any POSIX shell, on this machine or another.\n\n" +
+			"On a node, --credentials adds root credentials that are valid for one hour. They are recorded in the\n" +
+			"audit log and not stored. They work for KMS and STS; as in AWS, IAM requires the root user's access\n" +
+			"key.",
 		Example: `  eval "$(trent operator env --credentials)"` + "\n  aws kms create-key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if credentials && f.Remote() != "" {
-				return exit.Usage(errors.New("--credentials works over the node's socket only: leave out --endpoint, and unset " + admin.EndpointEnv))
+				return exit.Usage(errors.New("--credentials works only over the admin socket: omit --endpoint and unset " + admin.EndpointEnv))
 			}
 			s, err := operator.GetClientSettings.Call(cmd.Context(), &f, operator.None{})
 			if err != nil {
@@ -59,10 +60,10 @@ func envCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().BoolVar(&credentials, "credentials", false, "add credentials of the root user for an hour")
+	cmd.Flags().BoolVar(&credentials, "credentials", false, "add root credentials that are valid for one hour")
 	cmd.Flags().StringVar(&account, "account", "", "account of the credentials (default: the region's first)")
-	cmd.Flags().StringVar(&host, "host", "", "name, or name:port, at which clients reach the region, such as the load balancer's")
-	cmd.Flags().StringVar(&ca, "ca", "", "file with the certificates that clients must trust, PEM")
+	cmd.Flags().StringVar(&host, "host", "", "host or host:port that clients connect to, such as the load balancer")
+	cmd.Flags().StringVar(&ca, "ca", "", "PEM file with the CA certificates that clients must trust")
 	return cmd
 }
 

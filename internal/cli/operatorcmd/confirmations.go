@@ -15,30 +15,33 @@ import (
 )
 
 func confirmationsCommand() *cobra.Command {
-	cmd := cli.Group("confirmations", "Acts that cannot be undone and wait for a second operator",
+	cmd := cli.Group("confirmations", "Require a second operator for irreversible operations",
 		confirmationsRequireCommand(), confirmationsListCommand(), confirmationsConfirmCommand(), confirmationsWithdrawCommand(), confirmationsRestoreCommand())
-	cmd.Long = cmd.Short + ": destroying versions of the domain key,\n" +
-		"registering a recovery key, forgetting a region, resetting a key policy, a restore that may revive deletions,\n" +
-		"and the end of this rule. A request for one returns an id;\nit is carried out when another named operator confirms that id within seven days."
+	cmd.Long = cmd.Short + ".\n\nThe rule covers destroying domain key versions,\n" +
+		"registering a recovery key, forgetting a region, resetting a key policy, a restore that may bring\n" +
+		"back deleted keys, and turning the rule off. Such a request returns an ID, and runs when another\n" +
+		"named operator confirms that ID within seven days."
 	return cmd
 }
 
 func confirmationsRequireCommand() *cobra.Command {
 	var off bool
 	cmd := admin.Command(&cobra.Command{
-		Use: "require", Short: "Make acts that cannot be undone wait for a second operator; this needs two named operators", Args: cli.Arguments(cobra.NoArgs),
+		Use: "require", Short: "Turn on the two-person rule (needs two named operators)", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator confirmations require",
 	}, operator.RequireConfirmations, func([]string) operator.ConfirmationRule {
 		return operator.ConfirmationRule{Required: !off}
 	}, nil)
-	cmd.Flags().BoolVar(&off, "off", false, "end this rule; that too waits for a second operator")
+	cmd.Flags().BoolVar(&off, "off", false, "turn the rule off, which also needs a second operator")
 	return cmd
 }
 
 func confirmationsListCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
-		Use: "list", Short: "List the acts that wait for a second operator", Args: cli.Arguments(cobra.NoArgs),
+		Use: "list", Short: "List the operations that await confirmation", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator confirmations list",
 	}, operator.ListConfirmations, nil, func(out io.Writer, all []region.WaitingAct) error {
-		t := cli.NewTable(out, "ID\tACT\tREQUEST\tASKED FOR BY\tUNTIL")
+		t := cli.NewTable(out, "ID\tOPERATION\tREQUEST\tREQUESTED BY\tEXPIRES")
 		for _, a := range all {
 			t.Row("%s\t%s\t%s %s\t%s\t%s", a.ID, a.Action, a.Path, strings.TrimSpace(a.Request), a.RequestedBy, a.Until.Format(time.RFC3339))
 		}
@@ -49,7 +52,8 @@ func confirmationsListCommand() *cobra.Command {
 func confirmationsConfirmCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "confirm ID", Short: "Confirm an act that another operator has requested; it is carried out at once", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "confirm ID", Short: "Confirm another operator's request; it runs immediately", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent operator confirmations confirm 5f3a9c1e",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := waitingAct(cmd.Context(), &f, args[0])
 			if err != nil {
@@ -69,7 +73,8 @@ func confirmationsConfirmCommand() *cobra.Command {
 func confirmationsWithdrawCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "withdraw ID", Short: "Withdraw a waiting act", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "withdraw ID", Short: "Withdraw a request that awaits confirmation", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent operator confirmations withdraw 5f3a9c1e",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := waitingAct(cmd.Context(), &f, args[0])
 			if err != nil {

@@ -57,15 +57,15 @@ func TestTwoPersons(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "waits for a second operator") {
 		t.Fatalf("one operator destroys the old domain key: %v", err)
 	}
-	// The recovery key opens the old versions, so the rotation cannot begin without a new one. That must not count as done.
+	// The recovery key opens the old versions, so the rotation cannot start without a new one. That must not count as done.
 	blocked := "act-" + strings.Trim(strings.SplitN(err.Error(), "confirm act-", 2)[1], "'")
-	if out, err := s.Trent(bob, bobSecret, "operator", "confirmations", "confirm", blocked); err == nil || !strings.Contains(err.Error(), "cannot begin") {
+	if out, err := s.Trent(bob, bobSecret, "operator", "confirmations", "confirm", blocked); err == nil || !strings.Contains(err.Error(), "cannot start") {
 		t.Errorf("a blocked rotation is confirmed: %v, %s", err, out)
 	}
 	if s.Node.Cluster().State().PendingAct(blocked) == nil {
 		t.Error("a blocked rotation no longer waits")
 	}
-	if out, err := s.Trent(ann, annSecret, "operator", "rotate-domain-key", "--destroy-old", "--dry-run"); err == nil || !strings.Contains(err.Error(), "cannot begin") {
+	if out, err := s.Trent(ann, annSecret, "operator", "rotate-domain-key", "--destroy-old", "--dry-run"); err == nil || !strings.Contains(err.Error(), "cannot start") {
 		t.Errorf("a dry run waits: %v, %s", err, out)
 	}
 	if out, err := s.Trent(bob, bobSecret, "operator", "confirmations", "list"); err != nil || !strings.Contains(out, id) || strings.Count(out, "operator/ann") != 2 {

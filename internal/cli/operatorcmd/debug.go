@@ -23,15 +23,16 @@ import (
 )
 
 func debugCommand() *cobra.Command {
-	return cli.Group("debug", "Help to diagnose faults", debugBundleCommand())
+	return cli.Group("debug", "Collect diagnostics", debugBundleCommand())
 }
 
 func debugBundleCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "bundle FILE.tar.gz", Short: "Collect what helps to diagnose a fault, without secrets", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Collect what helps to diagnose a fault: status, members, health, metrics, goroutines, versions and the configuration without\n" +
-			"values that could be secret. The bundle contains no key, credential, policy or name of a key.",
+		Use: "bundle FILE.tar.gz", Short: "Write a diagnostic bundle, without secrets", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Write a diagnostic bundle: status, members, health, metrics, goroutines, versions and the redacted\n" +
+			"configuration. It contains no keys, key names, credentials or policies.",
+		Example: "  trent operator debug bundle trent-debug.tar.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			parts, err := operator.GetDebugBundle.Call(cmd.Context(), &f, operator.None{})
 			if err != nil {

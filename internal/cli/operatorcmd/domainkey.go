@@ -2,7 +2,6 @@ package operatorcmd
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,13 +23,15 @@ import (
 	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/shares"
+	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region/membership"
 )
 
 // deadBackups says what destroying domain keys means. It is printed before that is done.
-const deadBackups = "Destroying the older versions of the domain key cannot be undone: no HSM of the region opens a snapshot taken before the end\n" +
-	"of the rotation, session tokens and import tokens issued earlier are refused, and recovery keys registered earlier open\n" +
-	"no later snapshot. Take a new snapshot when the rotation is done, and keep the old recovery keys until the new one has verified it."
+const deadBackups = "Destroying old domain key versions cannot be undone. Afterwards, the region's HSMs cannot decrypt\n" +
+	"snapshots taken before the rotation ended, earlier session tokens and import tokens are refused, and\n" +
+	"previously registered recovery keys cannot decrypt new snapshots. Save a new snapshot after the\n" +
+	"rotation, and keep the old recovery keys until you have verified it with the new one."
 
 func rotateCommand() *cobra.Command {
 	var f admin.Flags
@@ -38,12 +39,14 @@ func rotateCommand() *cobra.Command {
 	var recoveryFile string
 	var yes, noWait bool
 	cmd := &cobra.Command{
-		Use: "rotate-domain-key", Short: "Make a new version of the domain key and wrap everything under it, while traffic continues", Args: cli.Arguments(cobra.NoArgs),
-		Long: "Make a new version of the domain key inside the HSM, distribute it to every node, and wrap everything under it that was\n" +
-			"wrapped under older versions. Traffic continues, and so does the rotation if the leader changes. 'trent operator status'\n" +
-			"shows its progress.\n\n" +
-			"With --destroy-old the older versions are destroyed in every HSM afterwards, with every transport key that they were ever\n" +
-			"wrapped for. " + deadBackups,
+		Use: "rotate-domain-key", Short: "Rotate the domain key, without downtime", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Create a new version of the domain key in the HSM, distribute it to every node, and rewrap all keys\n" +
+			"with it. The region keeps serving, and the rotation survives a change of leader. 'trent operator\n" +
+			"status' shows its progress.\n\n" +
+			"With --destroy-old, every HSM then destroys the old versions and all transport keys that they were\n" +
+			"ever wrapped for.\n\n" + deadBackups,
+		Example: "  trent operator rotate-domain-key\n" +
+			"  trent operator rotate-domain-key --destroy-old --recovery-key new.key.pub --dry-run",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if recoveryFile != "" {
 				var err error
@@ -52,17 +55,17 @@ func rotateCommand() *cobra.Command {
 				}
 			}
 			if in.DestroyOld && !in.DryRun && !yes {
-				return exit.Held(fmt.Errorf("%s\nRun it again with --yes to confirm, or with --dry-run to see what would be done", deadBackups))
+				return exit.Held(fmt.Errorf("%s\nRerun with --yes to confirm, or with --dry-run to preview", deadBackups))
 			}
 			return rotate(cmd, &f, in, noWait)
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().BoolVar(&in.DestroyOld, "destroy-old", false, "destroy the older versions afterwards; the HSMs then open no older snapshot")
-	cmd.Flags().StringVar(&recoveryFile, "recovery-key", "", "public half of a recovery key to register with the new version; with --destroy-old it replaces those registered")
-	cmd.Flags().BoolVar(&in.DryRun, "dry-run", false, "say what would be done and do nothing")
+	cmd.Flags().BoolVar(&in.DestroyOld, "destroy-old", false, "destroy the old versions afterwards; the HSMs can then no longer decrypt older snapshots")
+	cmd.Flags().StringVar(&recoveryFile, "recovery-key", "", "public recovery key to register for the new version; with --destroy-old it replaces all others")
+	cmd.Flags().BoolVar(&in.DryRun, "dry-run", false, "show what would happen, without changing anything")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm --destroy-old")
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return as soon as the rotation has begun")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return as soon as the rotation has started")
 	return cmd
 }
 
@@ -79,16 +82,16 @@ func rotate(cmd *cobra.Command, f *admin.Flags, in membership.RotationRequest, n
 	}
 	switch {
 	case len(plan.Blocked) > 0:
-		return exit.Held(fmt.Errorf("the rotation cannot begin: %s", strings.Join(plan.Blocked, "; ")))
+		return exit.Held(fmt.Errorf("the rotation cannot start: %s", strings.Join(plan.Blocked, "; ")))
 	case in.DryRun || noWait:
 		return nil
 	}
-	st, err := awaitRotation(cmd.Context(), f, cmd.ErrOrStderr(), plan.To)
+	st, err := awaitRotation(cmd, f, plan.To)
 	if err != nil {
 		return err
 	}
 	return f.Print(out, st, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "domain key version %d is active, %d objects wrapped again%s\n", st.To, st.Done, destroyedWord(&plan))
+		_, err := fmt.Fprintf(w, "domain key version %d is active, %d objects rewrapped%s\n", st.To, st.Done, destroyedWord(&plan))
 		return err
 	})
 }
@@ -97,33 +100,40 @@ func destroyedWord(p *membership.RotationPlan) string {
 	if !p.DestroyOld {
 		return ""
 	}
-	return ", older versions destroyed. Take a new snapshot now: no HSM of the region opens an older one any more"
+	return ", old versions destroyed. Save a new snapshot now: the region's HSMs can no longer decrypt older ones"
 }
 
 // rotationPoll is how often a waiting command asks for the progress of the rotation.
 const rotationPoll = 300 * time.Millisecond
 
-// awaitRotation waits for the end of a rotation and prints what it waits for. Interrupting it does not stop the rotation.
-func awaitRotation(ctx context.Context, f *admin.Flags, progress io.Writer, to uint32) (*membership.RotationStatus, error) {
+// awaitRotation waits for the end of a rotation. It shows progress on a terminal, and reports what
+// holds the rotation up anywhere. Interrupting it does not stop the rotation.
+func awaitRotation(cmd *cobra.Command, f *admin.Flags, to uint32) (*membership.RotationStatus, error) {
+	ctx, progress := cmd.Context(), cli.NewProgress(cmd)
+	defer progress.Clear()
 	said := ""
 	for {
 		st, err := operator.GetDomainKeyRotation.Call(ctx, f, operator.None{})
 		if err == nil && st != nil && (st.To > to || st.FinishedAt != (time.Time{})) {
 			return st, nil
 		}
-		now := ""
+		obstacle := ""
 		switch {
 		case err != nil:
-			now = err.Error()
+			obstacle = err.Error()
 		case st != nil:
-			now = strings.TrimPrefix(rotationWord(st), ", ")
+			obstacle = st.Waiting
 		}
-		if notify.Changed(&said, now) {
-			_, _ = fmt.Fprintln(progress, now)
+		if notify.Changed(&said, obstacle) && obstacle != "" {
+			progress.Clear()
+			_ = terminal.Say(cmd.ErrOrStderr(), "Waiting: %s\n", obstacle)
+		}
+		if err == nil && st != nil {
+			progress.Show("Domain key%s", rotationWord(st))
 		}
 		select {
 		case <-ctx.Done():
-			return nil, errors.New("the rotation continues by itself; 'trent operator status' shows its progress")
+			return nil, errors.New("the rotation continues in the background; 'trent operator status' shows its progress")
 		case <-time.After(rotationPoll):
 		}
 	}
@@ -137,18 +147,18 @@ func rotationWord(r *membership.RotationStatus) string {
 	case !r.FinishedAt.IsZero():
 		return ", since " + r.FinishedAt.Format(time.RFC3339)
 	}
-	s := fmt.Sprintf(", rotation to version %d: %s, %d of %d wrapped again", r.To, r.Phase, r.Done, r.Total)
+	s := fmt.Sprintf(", rotation to version %d: %s, %d of %d rewrapped", r.To, r.Phase, r.Done, r.Total)
 	if len(r.Pending) > 0 {
 		s += ", not yet destroyed on " + strings.Join(r.Pending, ", ")
 	}
 	if r.Waiting != "" {
-		s += "; waits: " + r.Waiting
+		s += "; waiting: " + r.Waiting
 	}
 	return s
 }
 
 func printPlan(w io.Writer, p *membership.RotationPlan) error {
-	_, err := fmt.Fprintf(w, "new version     %d\nolder versions  %s\nobjects         %d to be wrapped again\nnodes           %s\n", p.To, listed(p.Older), p.Objects, strings.Join(p.Nodes, ", "))
+	_, err := fmt.Fprintf(w, "new version     %d\nolder versions  %s\nobjects         %d to rewrap\nnodes           %s\n", p.To, listed(p.Older), p.Objects, strings.Join(p.Nodes, ", "))
 	if len(p.Absent) > 0 {
 		_, e := fmt.Fprintln(w, "absent         ", strings.Join(p.Absent, ", "))
 		err = errors.Join(err, e)
@@ -169,7 +179,7 @@ func listed[T any](all []T) string {
 }
 
 func recoveryKeyCommand() *cobra.Command {
-	return cli.Group("recovery-key", "Offline keys that open a snapshot when every HSM of the region is lost",
+	return cli.Group("recovery-key", "Manage offline keys that decrypt snapshots if all HSMs are lost",
 		recoveryGenerateCommand(), ceremonyCommand(), recoveryRegisterCommand(), recoveryListCommand(), verifyShareCommand(), rehearseCommand(),
 		replaceRecoveryCommand(), recoveryRemoveCommand())
 }
@@ -185,10 +195,12 @@ func recoveryGenerateCommand() *cobra.Command {
 	var form cli.Format
 	var passphrase string
 	cmd := &cobra.Command{
-		Use: "generate FILE", Short: "Make a recovery key: FILE sealed under a passphrase, and FILE.pub", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Make a recovery key on a machine that is offline. FILE contains the private half, PKCS #8 encrypted with the passphrase, which\n" +
-			"openssl reads too; FILE.pub contains the public half, to be registered with the region. Keep FILE and the passphrase apart\n" +
-			"from each other and from the snapshots: whoever has all three has every key of the region.",
+		Use: "generate FILE", Short: "Generate a recovery key: FILE (protected by a passphrase) and FILE.pub", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Generate a recovery key. Run this on an offline machine. FILE is the private key, as encrypted PKCS\n" +
+			"#8 that openssl can read. FILE.pub is the public key, which you register with the region.\n\n" +
+			"Store FILE, the passphrase and the snapshots in separate places: anyone who has all three has every\n" +
+			"key of the region.",
+		Example: "  trent operator recovery-key generate recovery.key --passphrase-file passphrase.txt",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			secret, err := readPassphrase(passphrase, cmd.InOrStdin())
 			if err != nil {
@@ -202,7 +214,7 @@ func recoveryGenerateCommand() *cobra.Command {
 			if form == cli.FormatJSON {
 				return json.NewEncoder(cmd.OutOrStdout()).Encode(made)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\nprivate half  %s\npublic half   %s, for 'trent operator recovery-key register'\n", made.Name, made.Private, made.Public)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\nprivate key  %s\npublic key   %s, for 'trent operator recovery-key register'\n", made.Name, made.Private, made.Public)
 			return err
 		},
 	}
@@ -212,7 +224,7 @@ func recoveryGenerateCommand() *cobra.Command {
 }
 
 func passphraseFlag(cmd *cobra.Command, path *string) {
-	cmd.Flags().StringVar(path, "passphrase-file", "", "file with the passphrase of the recovery key, - for standard input")
+	cmd.Flags().StringVar(path, "passphrase-file", "", "file with the recovery key's passphrase, or - for standard input")
 }
 
 func readPassphrase(path string, stdin io.Reader) ([]byte, error) {
@@ -220,7 +232,7 @@ func readPassphrase(path string, stdin io.Reader) ([]byte, error) {
 	var err error
 	switch path {
 	case "":
-		return nil, errors.New("give the file with the passphrase with --passphrase-file, - for standard input")
+		return nil, errors.New("--passphrase-file is required (- reads standard input)")
 	case "-":
 		b, err = io.ReadAll(io.LimitReader(stdin, 4096))
 	default:
@@ -307,7 +319,8 @@ func readRecoveryKey(path, passphrase string, stdin io.Reader) (*recovery.Key, e
 func recoveryRegisterCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "register FILE.pub", Short: "Wrap the domain key for a recovery key, now and after every rotation", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "register FILE.pub", Short: "Register a recovery key with the region", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent operator recovery-key register recovery.key.pub",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			spki, err := readPublic(args[0])
 			if err != nil {
@@ -318,7 +331,7 @@ func recoveryRegisterCommand() *cobra.Command {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), info, func(w io.Writer) error {
-				_, err := fmt.Fprintf(w, "%s opens domain key versions %s. Take a snapshot now: it does not open older ones.\n", info.Name, listed(info.Versions))
+				_, err := fmt.Fprintf(w, "%s can recover domain key versions %s. Save a snapshot now: it cannot decrypt older ones.\n", info.Name, listed(info.Versions))
 				return err
 			})
 		},
@@ -330,6 +343,7 @@ func recoveryRegisterCommand() *cobra.Command {
 func recoveryListCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
 		Use: "list", Short: "List the registered recovery keys", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator recovery-key list",
 	}, operator.ListRecoveryKeys, nil, func(w io.Writer, all []membership.RecoveryKeyInfo) error {
 		for _, k := range all {
 			if _, err := fmt.Fprintf(w, "%s  since %s, versions %s\n", k.Name, k.CreatedAt.Format(time.RFC3339), listed(k.Versions)); err != nil {
@@ -362,9 +376,10 @@ func recoveryRemoveCommand() *cobra.Command {
 	var f admin.Flags
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "remove NAME", Short: "Stop wrapping the domain key for a recovery key", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Stop wrapping the domain key for a recovery key. It still opens earlier snapshots, until the domain key versions in them\n" +
-			"are destroyed (rotate-domain-key --destroy-old).",
+		Use: "remove NAME", Short: "Unregister a recovery key", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Unregister a recovery key. It can still decrypt snapshots taken earlier. To make it useless for\n" +
+			"future ones, run 'trent operator rotate-domain-key --destroy-old'.",
+		Example: "  trent operator recovery-key remove recovery-3f9a1c2e7b4d8a60 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if dryRun {
 				return removeRecoveryDry(cmd, &f, args[0])
@@ -373,6 +388,6 @@ func recoveryRemoveCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what would be done and do nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen, without changing anything")
 	return cmd
 }

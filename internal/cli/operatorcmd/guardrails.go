@@ -18,14 +18,15 @@ import (
 )
 
 func guardrailCommand() *cobra.Command {
-	return cli.Group("guardrail", "Policies over an account that limit all of its principals, as service control policies do",
+	return cli.Group("guardrail", "Manage guard rails, which limit an account as service control policies do",
 		guardrailPutCommand(), guardrailListCommand(), guardrailDeleteCommand())
 }
 
 func guardrailPutCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "put ACCOUNT NAME [FILE]", Short: "Set a guard rail for an account, or replace the one with that name; FullAWSAccess needs no file", Args: cli.Arguments(cobra.RangeArgs(2, 3)),
+		Use: "put ACCOUNT NAME [FILE]", Short: "Create or replace an account's guard rail (FullAWSAccess needs no file)", Args: cli.Arguments(cobra.RangeArgs(2, 3)),
+		Example: "  trent operator guardrail put 444455556666 no-deletion no-deletion.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := operator.PutGuardrailRequest{Account: args[0], Name: args[1]}
 			if len(args) == 3 {
@@ -52,11 +53,12 @@ func guardrailPutCommand() *cobra.Command {
 
 func guardrailListCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
-		Use: "list ACCOUNT", Short: "List the guard rails of an account; --format json shows the documents", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "list ACCOUNT", Short: "List an account's guard rails (--format json includes the documents)", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent operator guardrail list 444455556666",
 	}, operator.ListGuardrails, func(args []string) operator.ByAccount {
 		return operator.ByAccount{Account: args[0]}
 	}, func(w io.Writer, all []region.Guardrail) error {
-		t := cli.NewTable(w, "GUARD RAIL\tSET")
+		t := cli.NewTable(w, "GUARD RAIL\tUPDATED")
 		for _, g := range all {
 			set := "-"
 			if !g.UpdatedAt.IsZero() {
@@ -70,7 +72,8 @@ func guardrailListCommand() *cobra.Command {
 
 func guardrailDeleteCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
-		Use: "delete ACCOUNT NAME", Short: "Remove a guard rail from an account; the last one cannot be removed", Args: cli.Arguments(cobra.ExactArgs(2)),
+		Use: "delete ACCOUNT NAME", Short: "Delete a guard rail, unless it is the account's last one", Args: cli.Arguments(cobra.ExactArgs(2)),
+		Example: "  trent operator guardrail delete 444455556666 no-deletion",
 	}, operator.DeleteGuardrail, func(args []string) operator.DeleteGuardrailRequest {
 		return operator.DeleteGuardrailRequest{Account: args[0], Name: args[1]}
 	}, nil)

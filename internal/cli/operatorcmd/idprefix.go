@@ -33,7 +33,7 @@ func idOf(given, kind, common string, ids []string) (string, error) {
 	case 1:
 		return fit[0], nil
 	}
-	return "", exit.Usage(fmt.Errorf("%s is the beginning of several %s: %s", given, kind, strings.Join(fit, ", ")))
+	return "", exit.Usage(fmt.Errorf("%s matches several %s: %s", given, kind, strings.Join(fit, ", ")))
 }
 
 // memberID returns the id of a node, given a prefix of the id or the name of its machine.
@@ -57,7 +57,8 @@ func memberID(ctx context.Context, f *admin.Flags, given string) (string, error)
 	}
 	id, err := idOf(given, "nodes", "", ids)
 	if err == nil && len(id) < len(cluster.NewID()) {
-		return "", fmt.Errorf("no node is called %s: give its id, or at least the first %d characters of it, or its machine's name; 'trent operator members' lists the nodes", given, minPrefix)
+		return "", fmt.Errorf("no node is called %s: give its hostname, its ID or at least the first %d characters of the ID; "+
+			"'trent operator members' lists the nodes", given, minPrefix)
 	}
 	return id, err
 }

@@ -17,10 +17,11 @@ import (
 func resetKeyPolicyCommand() *cobra.Command {
 	var dryRun bool
 	cmd := admin.Command(&cobra.Command{
-		Use: "reset-key-policy KEY-ARN", Short: "Give a key the default policy again, if its account has locked itself out",
-		Long: "Give a key the default policy again, which lets the IAM policies of its account decide. Whoever only the present\n" +
-			"policy names loses access; grants stay. It takes the admin socket or a named operator, and falls under the\n" +
-			"two-person rule. The account sees it in its audit log, with the previous policy.",
+		Use: "reset-key-policy KEY-ARN", Short: "Reset a key to the default policy, if its account is locked out",
+		Long: "Reset a key to the default policy, which delegates to the IAM policies of its account. Principals\n" +
+			"that only the current policy allows lose access. Grants are kept.\n\n" +
+			"It requires the admin socket or a named operator, and falls under the two-person rule. The account's\n" +
+			"audit log records the reset and the previous policy.",
 		Example: "  trent operator reset-key-policy arn:aws:kms:eu-central-1:444455556666:key/1234abcd-12ab-34cd-56ef-1234567890ab --dry-run",
 		Args:    cli.Arguments(cobra.ExactArgs(1)),
 	}, operator.ResetKeyPolicy, func(args []string) operator.ResetKeyPolicyRequest {
@@ -36,6 +37,6 @@ func resetKeyPolicyCommand() *cobra.Command {
 		}
 		return err
 	})
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the present policy and do nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the current policy without changing it")
 	return cmd
 }

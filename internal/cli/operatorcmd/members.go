@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -28,49 +29,86 @@ func ttlFlag(cmd *cobra.Command, ttl *time.Duration) {
 // checkLife refuses an invalid --ttl as a mistake in the command line. The node enforces the upper limit.
 func checkLife(life time.Duration) error {
 	if life <= 0 {
-		return exit.Usage(fmt.Errorf("--ttl %s is not a duration such as 30m", life))
+		return exit.Usage(fmt.Errorf("--ttl is %s; it must be a positive duration such as 30m", life))
 	}
 	return nil
 }
 
 func membersCommand() *cobra.Command {
-	return admin.Command(&cobra.Command{
-		Use: "members", Short: "List the nodes of the region as its leader sees them", Args: cli.Arguments(cobra.NoArgs),
-	}, operator.ListMembers, nil, printMembers)
+	var verbose bool
+	cmd := admin.Command(&cobra.Command{
+		Use: "members", Short: "List the nodes of the region and whether they are in sync", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator members",
+	}, operator.ListMembers, nil, func(w io.Writer, all []membership.MemberInfo) error { return printMembers(w, all, verbose) })
+	cli.VerboseFlag(cmd, &verbose, "each node's applied index, feature level and join time")
+	return cmd
 }
 
-func printMembers(out io.Writer, all []membership.MemberInfo) error {
-	t := cli.NewTable(out, "NODE\tADDRESS\tROLE\tAPPLIED\tLAST CONTACT\tLEVEL\tJOINED")
-	for _, m := range all {
-		contact, applied := "now", strconv.FormatUint(m.Applied, 10)
-		if !m.Reachable {
-			contact, applied = "never", "?"
-			if !m.LastContact.IsZero() {
-				contact = time.Since(m.LastContact).Round(time.Second).String() + " ago"
+func printMembers(out io.Writer, all []membership.MemberInfo, verbose bool) error {
+	var newest uint64
+	voters, up := 0, 0
+	for i := range all {
+		m := &all[i]
+		newest = max(newest, m.Applied)
+		if m.Voter {
+			voters++
+			if m.Reachable {
+				up++
 			}
 		}
-		address, level, joined := m.Address, "-", "-" // a node without a cluster block has none of them
+	}
+	headings := "NODE\tADDRESS\tROLE\tSTATUS"
+	if verbose {
+		headings += "\tAPPLIED\tLEVEL\tJOINED"
+	}
+	t := cli.NewTable(out, headings)
+	for i := range all {
+		m := &all[i]
+		address, applied, level, joined := m.Address, "?", "-", "-" // a node without a cluster block has none of them
 		if address == m.ID {
 			address = "-"
+		}
+		if !verbose {
+			t.Row("%s\t%s\t%s\t%s", m.ID, address, memberRole(m), memberStatus(m, newest))
+			continue
+		}
+		if m.Reachable {
+			applied = strconv.FormatUint(m.Applied, 10)
 		}
 		if !m.JoinedAt.IsZero() {
 			level, joined = strconv.Itoa(m.FeatureLevel), m.JoinedAt.Format(time.RFC3339)
 		}
-		t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s", m.ID, address, memberRole(&m), applied, contact, level, joined)
+		t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s", m.ID, address, memberRole(m), memberStatus(m, newest), applied, level, joined)
 	}
-	return t.Flush()
+	if err := t.Flush(); err != nil || up == voters {
+		return err
+	}
+	return terminal.Say(out, "\n%d of %d voters are up.\n", up, voters)
+}
+
+// memberStatus compares a node with the highest applied index of the region.
+func memberStatus(m *membership.MemberInfo, newest uint64) string {
+	switch {
+	case m.Pending:
+		return "not started yet"
+	case !m.Reachable:
+		return unreachable(m.LastContact)
+	case m.Applied < newest:
+		return cli.Count(int(min(newest-m.Applied, math.MaxInt32)), "change") + " behind"
+	}
+	return "in sync"
 }
 
 func memberRole(m *membership.MemberInfo) string {
 	switch {
 	case m.Pending:
-		return "admitted"
+		return "joining"
 	case m.Leader:
 		return "leader"
 	case m.Voter:
 		return "voter"
 	}
-	return "catching up"
+	return "non-voter"
 }
 
 // removal describes what remove did, or would do.
@@ -83,9 +121,12 @@ func removeCommand() *cobra.Command {
 	var f admin.Flags
 	var done removal
 	cmd := &cobra.Command{
-		Use: "remove NODE", Short: "Remove a node from the region for good", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Remove a node from the region for good: its id is never used again. This is refused if the remaining nodes would have no\n" +
-			"majority. A node that runs is drained first, for its drain_delay. The node's HSM still holds the region's domain key.",
+		Use: "remove NODE", Short: "Permanently remove a node from the region", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Permanently remove a node from the region. Its ID is never reused. The removal is refused if it\n" +
+			"would cause a loss of quorum. A running node is drained first, for its drain_delay. The node's HSM\n" +
+			"still holds the region's domain key.",
+		Example: "  trent operator remove kms3 --dry-run\n" +
+			"  trent operator remove kms3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if done.Node, err = memberID(cmd.Context(), &f, args[0]); err != nil {
@@ -93,7 +134,7 @@ func removeCommand() *cobra.Command {
 			}
 			text := "Node %s was removed. " + node.RemovedHSM + ".\n"
 			if done.DryRun {
-				text = "Node %s would be removed for good. Its HSM would still hold the domain key. Nothing was done.\n"
+				text = "Node %s would be removed permanently. Its HSM would still hold the domain key. Nothing was done.\n"
 			}
 			if err := operator.RemoveMember.Do(cmd.Context(), &f, operator.RemoveMemberRequest{ID: done.Node, DryRun: done.DryRun}); err != nil {
 				return err
@@ -105,56 +146,62 @@ func removeCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().BoolVar(&done.DryRun, "dry-run", false, "show whether the removal would be refused, and do nothing")
+	cmd.Flags().BoolVar(&done.DryRun, "dry-run", false, "check whether the node can be removed, without removing it")
 	return cmd
 }
 
 func stepDownCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
-		Use: "step-down", Short: "Make the leader hand leadership to another node", Args: cli.Arguments(cobra.NoArgs),
+		Use: "step-down", Short: "Transfer leadership to another node", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator step-down",
 	}, operator.StepDown, nil, nil)
 }
 
 func statusCommand() *cobra.Command {
-	var digest bool
+	var in operator.StatusRequest
+	var verbose bool
 	cmd := admin.Command(&cobra.Command{
-		Use: "status", Short: "Show the condition of the node on this machine, and the region's risks", Args: cli.Arguments(cobra.NoArgs),
-	}, operator.GetStatus, func([]string) operator.StatusRequest { return operator.StatusRequest{Digest: digest} }, func(w io.Writer, s operator.Status) error { return printStatus(w, &s) })
-	cmd.Flags().BoolVar(&digest, "digest", false, "add the digest of the state, which is the same on all nodes that have applied the same index")
+		Use: "status", Short: "Show the health of this node and the region's risks", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator status",
+	}, operator.GetStatus, func([]string) operator.StatusRequest { return in },
+		func(w io.Writer, s operator.Status) error { return printStatus(w, &s, verbose || in.Digest) })
+	cmd.Flags().BoolVar(&in.Digest, "digest", false, "also show a digest of the state, to compare nodes at the same applied index")
+	cli.VerboseFlag(cmd, &verbose, "the cluster ID, Raft term and indexes, and region time")
 	return cmd
 }
 
-func printStatus(w io.Writer, s *operator.Status) error {
-	until, vote := "none", "no vote yet"
-	if s.Voter {
-		vote = "has a vote"
+func printStatus(w io.Writer, s *operator.Status, verbose bool) error {
+	until, role := "none", strings.ToLower(s.State)
+	if !s.Voter {
+		role += ", not a voter yet"
 	}
 	if !s.CertUntil.IsZero() {
-		until = "until " + s.CertUntil.UTC().Format(time.RFC3339)
+		until = "valid until " + s.CertUntil.UTC().Format(time.RFC3339)
 	}
 	_, err := fmt.Fprintf(w, `region       %s
 node         %s
-cluster      %s
 version      %s
-state        %s, term %d, %s (%s in the region)
-leader       %s
-log          %d applied of %d
-region time  %s
-certificate  %s
 health       %s
+role         %s (%s in the region)
+leader       %s
+certificate  %s
 domain key   version %d%s
-`, s.Region, s.NodeID, s.ClusterID, s.Version, s.State, s.Term, vote, cli.Count(s.Voters, "voter"), cmp.Or(s.LeaderID, "none"), s.AppliedIndex, s.LastIndex,
-		s.RegionTime.Format(time.RFC3339Nano), until, s.Health, s.DomainKey, rotationWord(s.Rotation))
+`, s.Region, s.NodeID, s.Version, s.Health, role, cli.Count(s.Voters, "voter"), cmp.Or(s.LeaderID, "none"), until,
+		s.DomainKey, rotationWord(s.Rotation))
+	if err == nil && verbose {
+		_, err = fmt.Fprintf(w, "cluster      %s\nraft         term %d, applied index %d, last index %d\nregion time  %s\n",
+			s.ClusterID, s.Term, s.AppliedIndex, s.LastIndex, s.RegionTime.Format(time.RFC3339Nano))
+	}
 	if err == nil && s.IdentityHome != "" {
 		refused := ""
 		if s.IdentityLimit > 0 && *s.IdentitySeconds > s.IdentityLimit {
-			refused = fmt.Sprintf(": over identity_max_staleness (%.0fs), so requests that they sign are refused", s.IdentityLimit)
+			refused = fmt.Sprintf(": over identity_max_staleness (%.0fs), so their requests are refused", s.IdentityLimit)
 		}
-		_, err = fmt.Fprintf(w, "identities   decided in %s, %.0fs old%s\n", s.IdentityHome, *s.IdentitySeconds, refused)
+		_, err = fmt.Fprintf(w, "identities   synced from %s, %.0fs old%s\n", s.IdentityHome, *s.IdentitySeconds, refused)
 	}
 	if err == nil && len(s.Regions) > 0 {
 		if _, err = fmt.Fprintln(w); err == nil {
-			err = printRegions(w, s.Regions)
+			err = printRegions(w, s.Regions, verbose)
 		}
 	}
 	if err == nil && s.Digest != "" {

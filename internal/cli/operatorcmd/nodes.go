@@ -16,7 +16,8 @@ import (
 
 func nodesCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
-		Use: "nodes", Short: "Show the condition of each node: version, HSM, disks, snapshots, certificates", Args: cli.Arguments(cobra.NoArgs),
+		Use: "nodes", Short: "Show each node's version, health, HSM, disk space, snapshot and certificate", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator nodes",
 	}, operator.ListNodes, nil, func(out io.Writer, all *operator.AllFacts) error {
 		t := cli.NewTable(out, "NODE\tVERSION\tHEALTH\tHSM\tFREE SPACE\tSNAPSHOT\tCERTIFICATE UNTIL\tPROTECTION")
 		for _, f := range all.Nodes {

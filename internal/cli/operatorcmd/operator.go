@@ -23,10 +23,11 @@ import (
 
 // Command returns trent operator.
 func Command() *cobra.Command {
-	cmd := cli.Group("operator", "Set up and manage a node", initCommand(), accountCommand(), joinCommand(), joinTokenCommand(), envCommand(), checkCommand(), membersCommand(), nodesCommand(), removeCommand(), stepDownCommand(),
+	cmd := cli.Group("operator", "Set up and manage nodes and regions", initCommand(), accountCommand(), joinCommand(), joinTokenCommand(), envCommand(), checkCommand(), membersCommand(), nodesCommand(), removeCommand(), stepDownCommand(),
 		setBackTimeCommand(), statusCommand(), snapshotCommand(), hsmCommand(), sealCommand(), quotasCommand(), guardrailCommand(), rotateCommand(), recoveryKeyCommand(), operatorsCommand(), confirmationsCommand(), xksCommand(), recoverCommand(), debugCommand(),
 		regionCommand(), podCommand(), resetKeyPolicyCommand(),
 		approveCertificateCommand())
+	cmd.Example = "  trent operator status\n  trent operator members\n  trent operator snapshot save region.snapshot"
 	cmd.AddCommand(formerCommands()...)
 	return cmd
 }
@@ -37,9 +38,10 @@ func hsmCommand() *cobra.Command {
 		form cli.Format
 	)
 	cmd := &cobra.Command{
-		Use:   "hsm",
-		Short: "Show what the node's HSM can do",
-		Args:  cli.Arguments(cobra.NoArgs),
+		Use:     "hsm",
+		Short:   "Show what the node's HSM can do",
+		Args:    cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator hsm --config /etc/trent/node.hcl",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(path)
 			if err != nil {

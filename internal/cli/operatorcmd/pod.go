@@ -21,21 +21,23 @@ type podFlags struct {
 func (f *podFlags) add(cmd *cobra.Command) {
 	f.Local = true
 	f.Flags.Add(cmd)
-	cmd.Flags().StringVar(&f.secret, "secret", "", "the secret through which the pods communicate")
+	cmd.Flags().StringVar(&f.secret, "secret", "", "Kubernetes secret that the pods use to exchange tokens")
 	cmd.Flags().StringVar(&f.account, "service-account", podsecrets.AccountDir, "directory of the pod's service account")
 	_ = cmd.MarkFlagRequired("secret") // fails for unknown flags only
 }
 
 func podCommand() *cobra.Command {
-	return cli.Group("pod", "What the pods of the Helm chart run", podEnterCommand(), podAdmitCommand())
+	return cli.Group("pod", "Commands that the Helm chart's pods run", podEnterCommand(), podAdmitCommand())
 }
 
 func podEnterCommand() *cobra.Command {
 	var f podFlags
 	e := &pod.Entry{}
 	cmd := &cobra.Command{
-		Use: "enter", Short: "Create the region, or join it as soon as there is a token for this pod; do nothing if the volume contains a node",
+		Use: "enter", Short: "Create or join the region, unless the volume already holds a node",
 		Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator pod enter --secret trent-join --name trent-1 --first trent-0 \\\n" +
+			"    --via trent-cluster:7601 --pin-secret trent-pin --root-secret trent-root",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if e.Config, err = config.Load(f.Config); err != nil {
 				return exit.Usage(err)
@@ -53,9 +55,9 @@ func podEnterCommand() *cobra.Command {
 	f.add(cmd)
 	cmd.Flags().StringVar(&e.Name, "name", "", "name of this pod")
 	cmd.Flags().StringVar(&e.First, "first", "", "name of the pod that creates the region")
-	cmd.Flags().StringVar(&e.Via, "via", "", "cluster address that leads to the region's nodes, host:port")
-	cmd.Flags().StringVar(&e.PINSecret, "pin-secret", "", "the secret with the embedded HSM's PIN; it is created before the region if there is none")
-	cmd.Flags().StringVar(&e.RootSecret, "root-secret", "", "the secret that gets the root credentials")
+	cmd.Flags().StringVar(&e.Via, "via", "", "cluster address of the region's nodes, as host:port")
+	cmd.Flags().StringVar(&e.PINSecret, "pin-secret", "", "Kubernetes secret with the embedded HSM's PIN; created if it does not exist")
+	cmd.Flags().StringVar(&e.RootSecret, "root-secret", "", "Kubernetes secret to store the root credentials in")
 	return cmd
 }
 
@@ -63,7 +65,8 @@ func podAdmitCommand() *cobra.Command {
 	var f podFlags
 	var a pod.Admission
 	cmd := &cobra.Command{
-		Use: "admit", Short: "While this node leads the region, give the named pods tokens to join it", Args: cli.Arguments(cobra.NoArgs),
+		Use: "admit", Short: "Issue join tokens to the named pods while this node is the leader", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator pod admit --secret trent-join --pods trent-0,trent-1,trent-2",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if a.Secrets, err = podsecrets.New(f.account); err != nil {
 				return err

@@ -18,6 +18,7 @@ func quotasCommand() *cobra.Command {
 	var account string
 	cmd := admin.Command(&cobra.Command{
 		Use: "quotas", Short: "List the quotas of the region's accounts", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator quotas --account 444455556666",
 	}, operator.ListQuotas, func([]string) operator.ListQuotasRequest {
 		return operator.ListQuotasRequest{Account: account}
 	}, func(out io.Writer, all operator.ShownQuotas) error {
@@ -27,7 +28,7 @@ func quotasCommand() *cobra.Command {
 		}
 		return t.Flush()
 	})
-	cmd.Flags().StringVar(&account, "account", "", "show the quotas of this account, including its own")
+	cmd.Flags().StringVar(&account, "account", "", "show the quotas that apply to this account")
 	cmd.AddCommand(quotaSetCommand())
 	return cmd
 }
@@ -38,10 +39,12 @@ func quotaSetCommand() *cobra.Command {
 		in operator.SetQuotaRequest
 	)
 	cmd := &cobra.Command{
-		Use: "set NAME VALUE", Short: "Set a resource quota for every account, or with --account any quota for one", Args: cli.Arguments(cobra.ExactArgs(2)),
-		Long: "Set a resource quota for every account, or with --account any quota for one. The value \"default\" removes the account's own\n" +
-			"quota. Request quotas are in requests per second, and 0 means no limit. Those of all accounts are set in the nodes'\n" +
+		Use: "set NAME VALUE", Short: "Set a quota for all accounts or for one", Args: cli.Arguments(cobra.ExactArgs(2)),
+		Long: "Set a resource quota for all accounts or, with --account, any quota for one account. The value\n" +
+			"\"default\" removes the account's override.\n\n" +
+			"Request quotas are in requests per second; 0 means no limit. Their defaults are set in the nodes'\n" +
 			"configuration.",
+		Example: `  trent operator quotas set "Stored MiB per account" 256 --account 444455556666`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in.Name = args[0]
 			if args[1] != "default" || in.Account == "" {
@@ -55,6 +58,6 @@ func quotaSetCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().StringVar(&in.Account, "account", "", "the account that the quota is for")
+	cmd.Flags().StringVar(&in.Account, "account", "", "set the quota for this account only")
 	return cmd
 }

@@ -20,7 +20,7 @@ import (
 )
 
 func recoverCommand() *cobra.Command {
-	return cli.Group("recover", "Recover from a lost majority or lost root credentials, on the node's own machine", recoverQuorumCommand(), recoverRootCommand())
+	return cli.Group("recover", "Recover from loss of quorum or lost root credentials", recoverQuorumCommand(), recoverRootCommand())
 }
 
 func recoverQuorumCommand() *cobra.Command {
@@ -28,12 +28,15 @@ func recoverQuorumCommand() *cobra.Command {
 	var form cli.Format
 	var dryRun, yes, newCA bool
 	cmd := &cobra.Command{
-		Use: "quorum", Short: "Begin a new cluster with what this node has, when the majority is lost for good", Args: cli.Arguments(cobra.NoArgs),
-		Long: "Begin a new cluster of the region with what this node has, when the majority of the nodes is lost for good. The server must not\n" +
-			"be running, and no other node of the old cluster may ever run again. Once this node serves, move their data directories\n" +
+		Use: "quorum", Short: "Start a new cluster from this node's data after a permanent loss of quorum", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Start a new cluster from this node's data after a permanent loss of quorum. Stop all nodes first,\n" +
+			"and never start the other old nodes again. Once this node is serving, move their data directories\n" +
 			"aside, keep them, and join the machines as new nodes.\n\n" +
-			"Run it with --dry-run on every node that is left and take the one with the highest term and, among those, last index. Changes\n" +
-			"that only lost nodes had are lost, acknowledged or not; a change that this node had and that was never acknowledged counts.",
+			"Run it with --dry-run on every surviving node, and choose the one with the highest term and then the\n" +
+			"highest last index. Changes that only the lost nodes had are lost, even if they were acknowledged.\n" +
+			"Unacknowledged changes on this node take effect.",
+		Example: "  trent operator recover quorum --dry-run\n" +
+			"  trent operator recover quorum --yes",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(path)
 			if err != nil {
@@ -54,8 +57,8 @@ func recoverQuorumCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&path, "config", "", config.Usage)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what this node has and do nothing")
-	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the other nodes never run again")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show this node's term and last index, without changing anything")
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the other nodes will never run again")
 	newCAFlag(cmd, &newCA)
 	cli.FormatFlag(cmd, &form)
 	return cmd
@@ -68,22 +71,22 @@ func printQuorum(out io.Writer, r *restore.QuorumReport) error {
 		_, e := fmt.Fprintln(out, "nothing was done")
 		return errors.Join(err, e)
 	}
-	_, e := fmt.Fprintf(out, "This node is the one node of cluster %s now; the old state is in %s.\nStart it with 'trent server', and join further nodes as new ones.\n%s\n",
+	_, e := fmt.Fprintf(out, "This node is now the only node of cluster %s; the old state is in %s.\nStart it with 'trent server', and join the other nodes as new ones.\n%s\n",
 		r.ClusterID, r.Kept, newAuthority(r.Reissued))
 	return errors.Join(err, e)
 }
 
 func newCAFlag(cmd *cobra.Command, on *bool) {
-	cmd.Flags().BoolVar(on, "new-ca", false, "replace the certificate authority that clients trust too, as after a break-in")
+	cmd.Flags().BoolVar(on, "new-ca", false, "also replace the CA that clients trust, for example after a compromise")
 }
 
 // newAuthority says what the certificate authority of a new cluster means for clients.
 func newAuthority(reissued []string) string {
 	if len(reissued) == 0 {
-		return "The nodes have a new certificate authority. Clients need nothing new."
+		return "The nodes have a new CA. Clients need no change."
 	}
-	return fmt.Sprintf("The region has a new certificate authority, which issues the certificates of these listeners: %s.\n"+
-		"Clients that trusted the old one need what 'trent operator env' prints once the node runs.", strings.Join(reissued, ", "))
+	return fmt.Sprintf("The region has a new CA, which issues the certificates of these listeners: %s.\n"+
+		"Once the node is running, give clients the new CA certificate from 'trent operator env'.", strings.Join(reissued, ", "))
 }
 
 func recoverRootCommand() *cobra.Command {
@@ -91,13 +94,15 @@ func recoverRootCommand() *cobra.Command {
 	var in operator.RootRequest
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "root-credentials", Short: "Make new root credentials of an account, over the node's own socket", Args: cli.Arguments(cobra.NoArgs),
-		Long: "Make new root credentials of an account, over the socket of the node on this machine, which only its user and root can open.\n" +
-			"It is audited. With --revoke-old the root user's other access keys are deleted.",
+		Use: "root-credentials", Short: "Create new root credentials for an account", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Create new root credentials for an account. Run it on a node, as the node's user or root: it works\n" +
+			"only over the admin socket, and is recorded in the audit log. --revoke-old deletes the root user's\n" +
+			"other access keys.",
+		Example: "  trent operator recover root-credentials --account 111122223333 --revoke-old",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if dryRun {
 				return f.Print(cmd.OutOrStdout(), map[string]any{"account": in.Account, "revokeOld": in.RevokeOld, "dryRun": true}, func(w io.Writer) error {
-					what := "would make an access key of the root user"
+					what := "would create an access key for the root user"
 					if in.RevokeOld {
 						what += " and delete all its other access keys"
 					}
@@ -117,8 +122,8 @@ func recoverRootCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().StringVar(&in.Account, "account", "", "account, that of the configuration if empty")
+	cmd.Flags().StringVar(&in.Account, "account", "", "account ID (default: the one in the configuration)")
 	cmd.Flags().BoolVar(&in.RevokeOld, "revoke-old", false, "delete the root user's other access keys")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "do nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen, without changing anything")
 	return cmd
 }

@@ -16,8 +16,8 @@ func TestNewClusterNamesItsAuthority(t *testing.T) {
 		listeners []config.Listener
 		want      string
 	}{
-		{"issued", []config.Listener{{Name: "api", Issued: true}, {Name: "ops"}}, "these listeners: api.\nClients that trusted the old one need what 'trent operator env' prints"},
-		{"from files", []config.Listener{{Name: "api", CertFile: "cert.pem"}}, "Clients need nothing new"},
+		{"issued", []config.Listener{{Name: "api", Issued: true}, {Name: "ops"}}, "these listeners: api.\nOnce the node is running, give clients the new CA certificate from 'trent operator env'"},
+		{"from files", []config.Listener{{Name: "api", CertFile: "cert.pem"}}, "Clients need no change"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			names := restore.Reissued(&config.File{Listeners: c.listeners}, nil, true)
@@ -29,7 +29,7 @@ func TestNewClusterNamesItsAuthority(t *testing.T) {
 				t.Fatal(err)
 			}
 			for command, text := range map[string]string{"recover quorum": recovered.String(), "snapshot restore": restored.String()} {
-				if !strings.Contains(text, "a new certificate authority") || !strings.Contains(text, c.want) {
+				if !strings.Contains(text, "a new CA") || !strings.Contains(text, c.want) {
 					t.Errorf("%s says\n%s", command, text)
 				}
 			}

@@ -87,15 +87,32 @@ func TestRestoreOfADamagedHeader(t *testing.T) {
 	}
 }
 
-// Tables show a question mark for unknown values, not a zero.
-func TestMembersThatDoNotAnswer(t *testing.T) {
-	var out bytes.Buffer
-	m := membership.MemberInfo{Member: cluster.Member{ID: "n1", Address: "a:1", Voter: true, LastContact: time.Now().Add(-time.Minute)}}
-	if err := printMembers(&out, []membership.MemberInfo{m}); err != nil {
-		t.Fatal(err)
+func TestPrintMembers(t *testing.T) {
+	all := []membership.MemberInfo{
+		{Member: cluster.Member{ID: "n1", Address: "a:1", Voter: true, Leader: true, Reachable: true, Applied: 10}},
+		{Member: cluster.Member{ID: "n2", Address: "a:2", Voter: true, Reachable: true, Applied: 7}},
+		{Member: cluster.Member{ID: "n3", Address: "a:3", Voter: true, LastContact: time.Now().Add(-time.Hour)}},
 	}
-	if got := strings.Fields(strings.Split(out.String(), "\n")[1]); got[2] != "voter" || got[3] != "?" {
-		t.Errorf("printed %q", out.String())
+	for verbose, want := range map[bool]string{
+		false: `NODE  ADDRESS  ROLE    STATUS
+n1    a:1      leader  in sync
+n2    a:2      voter   3 changes behind
+n3    a:3      voter   unreachable for 1h0m
+
+2 of 3 voters are up.
+`,
+		true: `NODE  ADDRESS  ROLE    STATUS                APPLIED  LEVEL  JOINED
+n1    a:1      leader  in sync               10       -      -
+n2    a:2      voter   3 changes behind      7        -      -
+n3    a:3      voter   unreachable for 1h0m  ?        -      -
+
+2 of 3 voters are up.
+`,
+	} {
+		var out bytes.Buffer
+		if err := printMembers(&out, all, verbose); err != nil || out.String() != want {
+			t.Errorf("printMembers(verbose %v) = %v\n%s\nwant\n%s", verbose, err, &out, want)
+		}
 	}
 }
 
@@ -103,7 +120,7 @@ func TestPrintSnapshot(t *testing.T) {
 	for _, c := range []struct {
 		who  []string
 		want string
-	}{{nil, "wrapped for nobody: an HSM that holds it is needed\n"}, {[]string{"n1", "n2"}, "wrapped for n1, n2\n"}} {
+	}{{nil, "no wrapped copy: an HSM that holds it is needed\n"}, {[]string{"n1", "n2"}, "wrapped for n1, n2\n"}} {
 		var out bytes.Buffer
 		if err := printSnapshot(&out, &restore.Snapshot{DomainKeys: []restore.DomainKey{{Version: 1, ID: "d", WrappedFor: c.who}}}); err != nil || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%q, %v", out.String(), err)
@@ -120,7 +137,7 @@ func TestPrintChanges(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"Z SynchronizeIdentities\n", `Z CreateUser by arn:p {"userName":"ann"}` + "\n", "the other regions send again"} {
+	for _, want := range []string{"Z SynchronizeIdentities\n", `Z CreateUser by arn:p {"userName":"ann"}` + "\n", "from the other regions again"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}

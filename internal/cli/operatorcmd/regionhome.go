@@ -15,28 +15,31 @@ import (
 func regionHomeCommand() *cobra.Command {
 	var in operator.HomeRequest
 	cmd := admin.Command(&cobra.Command{
-		Use: "home REGION", Short: "Set the region in which this region's identities are decided", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Make another region the home of this region's identities (accounts, users, groups, roles, policies, providers, access keys,\n" +
-			"services): this region takes over those of the home and follows it. Keys, grants and aliases stay. Identities that\n" +
-			"the home does not have are removed, which must be confirmed with --replace; --dry-run lists them. With the name of this\n" +
-			"region, it becomes the home of its identities again and keeps those that it has.",
+		Use: "home REGION", Short: "Set this region's identity home", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Make another region this region's identity home. This region then syncs its accounts, users, groups,\n" +
+			"roles, policies, providers, access keys and services from there. Keys, grants and aliases are not\n" +
+			"affected.\n\n" +
+			"Identities that the home does not have are removed: list them with --dry-run and confirm with\n" +
+			"--replace. Name this region to make it its own home again; it keeps the identities it has.",
+		Example: "  trent operator region home us-east-1 --dry-run\n" +
+			"  trent operator region home us-east-1 --replace",
 	}, operator.SetHomeRegion, func(args []string) operator.HomeRequest {
 		in.Name = args[0]
 		return in
 	}, printHomeChange)
-	cmd.Flags().BoolVar(&in.DryRun, "dry-run", false, "only show what would happen")
+	cmd.Flags().BoolVar(&in.DryRun, "dry-run", false, "show what would happen, without changing anything")
 	cmd.Flags().BoolVar(&in.Replace, "replace", false, "remove the identities that the home does not have")
 	return cmd
 }
 
 func printHomeChange(w io.Writer, c *region.HomeChange) error {
-	verb := "Identities are decided in region %s from now on.\n"
+	verb := "Identities are now managed in region %s.\n"
 	if c.DryRun {
-		verb = "Identities would be decided in region %s; nothing is changed.\n"
+		verb = "Identities would be managed in region %s; nothing is changed.\n"
 	}
 	_, err := fmt.Fprintf(w, verb, c.Home)
 	if err == nil && c.Rows > 0 {
-		_, err = fmt.Fprintf(w, "taken over           %d\n", c.Rows)
+		_, err = fmt.Fprintf(w, "synced               %d\n", c.Rows)
 	}
 	if err == nil && len(c.Vanish) > 0 {
 		err = printVanish(w, c)
@@ -80,14 +83,16 @@ func regionShareCommand() *cobra.Command {
 	var f admin.Flags
 	var stop bool
 	cmd := &cobra.Command{
-		Use: "share REGION", Short: "Allow a federated region to take over the identities of this one", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Allow a federated region to take over the identities of this one: its operator can then run 'trent operator region home'. It\n" +
-			"gets all of them, including the secrets of access keys, wrapped for its HSM, and its operators can create accounts and\n" +
-			"services here. With --stop it receives no more changes, but keeps what it has.",
+		Use: "share REGION", Short: "Allow a federated region to use this one as its identity home", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Allow a federated region to use this one as its identity home. Its operator can then run 'trent\n" +
+			"operator region home'. It receives all identities, including secret access keys (wrapped for its\n" +
+			"HSM), and its operators can create accounts and services here. After --stop it receives no more\n" +
+			"changes, but keeps what it has.",
+		Example: "  trent operator region share eu-west-1",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			op, verb := operator.ShareIdentities, "may take over the identities of this one."
+			op, verb := operator.ShareIdentities, "may now use this region as its identity home."
 			if stop {
-				op, verb = operator.UnshareIdentities, "receives no more changes of this one's identities."
+				op, verb = operator.UnshareIdentities, "no longer receives identity changes from this region."
 			}
 			if err := op.Do(cmd.Context(), &f, byName(args)); err != nil {
 				return err
@@ -99,6 +104,6 @@ func regionShareCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().BoolVar(&stop, "stop", false, "withdraw the permission")
+	cmd.Flags().BoolVar(&stop, "stop", false, "stop sharing identities")
 	return cmd
 }

@@ -43,7 +43,8 @@ func regionTokenCreateCommand() *cobra.Command {
 	var f admin.Flags
 	var life time.Duration
 	cmd := &cobra.Command{
-		Use: "create REGION", Short: "Create a token with which the region of that name can federate with this one, once", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "create REGION", Short: "Create a single-use token that lets REGION federate with this region", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent operator region token create us-east-1 --ttl 30m > token",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkLife(life); err != nil {
 				return err
@@ -69,9 +70,11 @@ func regionJoinCommand() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "join [TOKEN]", Short: "Federate with the region that issued a token", Args: cli.Arguments(cobra.MaximumNArgs(1)),
-		Long: "Federate with the region that issued a token, and consent to the regions that it is federated with: they become federated\n" +
-			"once their operators confirm. With --dry-run it only shows them. Other users can see a token on the command line in the list\n" +
-			"of processes: prefer --token-file.",
+		Long: "Federate with the region that issued a token. This also accepts that region's peers, which become\n" +
+			"federated once their operators confirm; --dry-run lists them.\n\n" +
+			"Prefer --token-file: other users can see command-line arguments in the process list.",
+		Example: "  trent operator region join --token-file token --dry-run\n" +
+			"  trent operator region join --token-file token",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			token, err := regionToken(args, file, cmd.InOrStdin())
 			if err != nil {
@@ -85,8 +88,8 @@ func regionJoinCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().StringVar(&file, "token-file", "", "file with the token, - for standard input")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the regions that this one would be federated with")
+	cmd.Flags().StringVar(&file, "token-file", "", "file with the token, or - for standard input")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the regions that this one would federate with, without changing anything")
 	return cmd
 }
 
@@ -128,28 +131,29 @@ func printAccepted(out io.Writer, a *federation.Accepted) error {
 		first = "Nothing is changed. With this token the region would be federated with:"
 	}
 	_, _ = fmt.Fprintln(out, first)
-	t := cli.NewTable(out, "REGION\tSTATE\tADDRESSES\tAUTHORITY")
+	t := cli.NewTable(out, "REGION\tSTATE\tADDRESSES\tCA FINGERPRINT")
 	for _, r := range a.Regions {
 		t.Row("%s\t%s\t%s\t%s", r.Region, r.State, strings.Join(r.Addresses, " "), r.Authority)
 	}
 	if err := t.Flush(); err != nil || a.DryRun || !slices.ContainsFunc(a.Regions, func(r federation.AcceptedRegion) bool { return r.State == "pending" }) {
 		return err
 	}
-	return terminal.Say(out, "\nThose that are pending must still consent; 'trent operator region list' shows the commands.\n")
+	return terminal.Say(out, "\nThe operators of pending regions must still confirm; 'trent operator region list' shows the commands.\n")
 }
 
 func regionConfirmCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "confirm REGION", Short: "Consent to a region that another one has introduced", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Consent to a region that another one has introduced. 'trent operator region list' shows it with the fingerprint of its\n" +
-			"authority; compare that with what the region's own operator sees before you consent.",
+		Use: "confirm REGION", Short: "Accept a region that a peer has introduced", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Accept a region that a peer has introduced. First compare its CA fingerprint with the one that its\n" +
+			"own operator sees: both are shown by 'trent operator region list --verbose'.",
+		Example: "  trent operator region confirm ap-southeast-2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := operator.ConfirmRegion.Do(cmd.Context(), &f, byName(args)); err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), regionDone{args[0]}, func(w io.Writer) error {
-				_, err := fmt.Fprintf(w, "This region consents to region %s: the two are federated as soon as they connect.\n", args[0])
+				_, err := fmt.Fprintf(w, "Region %s is confirmed. The regions are federated as soon as they connect.\n", args[0])
 				return err
 			})
 		},
@@ -161,7 +165,8 @@ func regionConfirmCommand() *cobra.Command {
 func regionRemoveCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "remove REGION", Short: "End the federation with a region that no multi-Region key is shared with", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "remove REGION", Short: "End the federation with a region that shares no keys with this one", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent operator region remove us-east-1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := operator.UnfederateRegion.Do(cmd.Context(), &f, byName(args)); err != nil {
 				return err
@@ -177,24 +182,31 @@ func regionRemoveCommand() *cobra.Command {
 }
 
 func regionListCommand() *cobra.Command {
-	return admin.Command(&cobra.Command{
-		Use: "list", Short: "List this region and the regions that it knows", Args: cli.Arguments(cobra.NoArgs),
-	}, operator.ListRegions, nil, printRegions)
+	var verbose bool
+	cmd := admin.Command(&cobra.Command{
+		Use: "list", Short: "List the regions and whether they are in sync", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator region list",
+	}, operator.ListRegions, nil, func(w io.Writer, all []federation.RegionInfo) error { return printRegions(w, all, verbose) })
+	cli.VerboseFlag(cmd, &verbose, "replication lag, incarnations and CA fingerprints")
+	return cmd
 }
 
 func regionForgetCommand() *cobra.Command {
 	var in operator.ForgetRequest
 	forget := admin.Command(&cobra.Command{
-		Use: "forget REGION", Short: "Give up a region that is lost for good", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Give up a region that is lost for good: nothing waits for it any more, and where it was primary another region of the\n" +
-			"set takes over. What it alone had is lost. Do this in every remaining region: they agree on the fence by themselves. It\n" +
-			"cannot be undone; the region can come back only as a new incarnation. With --dry-run it only shows what would happen.",
+		Use: "forget REGION", Short: "Give up a region that is permanently lost", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Give up a region that is permanently lost. Nothing waits for it any more, and another region becomes\n" +
+			"the primary of its multi-Region keys. Changes that only it had are lost, and late changes from it\n" +
+			"are ignored.\n\n" +
+			"Run this in every remaining region. It cannot be undone: the region can return only as a new\n" +
+			"incarnation.",
+		Example: "  trent operator region forget us-east-1 --dry-run",
 	}, operator.ForgetRegion, func(args []string) operator.ForgetRequest {
 		in.Name = args[0]
 		return in
 	}, printForgetting)
-	forget.Flags().BoolVar(&in.DryRun, "dry-run", false, "only show what would happen")
-	forget.Flags().BoolVar(&in.Force, "force", false, "forget the region although it is reachable")
+	forget.Flags().BoolVar(&in.DryRun, "dry-run", false, "show what would happen, without changing anything")
+	forget.Flags().BoolVar(&in.Force, "force", false, "forget the region even if it is reachable")
 	return forget
 }
 
@@ -203,10 +215,10 @@ func printForgetting(w io.Writer, o *federation.Forgetting) error {
 	if o.DryRun {
 		verb = "would be forgotten; nothing is changed"
 	}
-	_, err := fmt.Fprintf(w, "Region %s %s.\nfence                %d\nshared keys          %d, of which %d have their primary there\n",
-		o.Region, verb, o.Fence, o.KeysShared, o.PrimariesThere)
+	_, err := fmt.Fprintf(w, "Region %s %s.\nshared keys          %d, of which %d have their primary there\n",
+		o.Region, verb, o.KeysShared, o.PrimariesThere)
 	if err == nil && o.IdentityHome {
-		_, err = fmt.Fprintln(w, "It was the home of this region's identities; from then on they are decided here, starting from the present ones.")
+		_, err = fmt.Fprintln(w, "It was this region's identity home. This region becomes its own home and keeps its current identities.")
 	}
 	if err == nil && o.Reachable {
 		_, err = fmt.Fprintln(w, "It is reachable, so it is not lost.")
@@ -215,7 +227,7 @@ func printForgetting(w io.Writer, o *federation.Forgetting) error {
 	case err != nil:
 	case len(o.Elsewhere) > 0:
 		_, err = fmt.Fprintf(w, "Not done yet: it must also be forgotten in %s, by their operators:\n\n  trent operator region forget %s\n\n"+
-			"Until then no region takes over the keys whose primary it was. 'trent operator region list' shows which regions are left.\n",
+			"Until then its keys get no new primary. 'trent operator region list' shows which regions are left.\n",
 			strings.Join(o.Elsewhere, ", "), o.Region)
 	case !o.DryRun:
 		_, err = fmt.Fprintln(w, "No other region still has to forget it.")

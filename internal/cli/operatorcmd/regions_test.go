@@ -38,7 +38,7 @@ func TestRenewSaysWhatStandsStill(t *testing.T) {
 	if got := said(""); got != "Region us-east-1 has begun incarnation 7.\n" {
 		t.Errorf("without a home: %s", got)
 	}
-	for _, want := range []string{"decided in region eu-west-1", "trent operator region share us-east-1\n", "trent operator region home us-east-1\n"} {
+	for _, want := range []string{"managed in region eu-west-1", "trent operator region share us-east-1\n", "trent operator region home us-east-1\n"} {
 		if got := said("eu-west-1"); !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
@@ -53,13 +53,13 @@ func TestRegionsSayWhoHasToForget(t *testing.T) {
 		{Region: "sa-east-1", State: "pending", Problem: "refused"},
 		{Region: "us-east-1", State: "forgotten", StillKnownBy: []string{"eu-west-1"}},
 		{Region: "us-west-2", State: "federated", ForgottenBy: &federation.Forgotten{Region: "eu-west-1", Fence: 7}},
-	}); err != nil {
+	}, false); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
 		"sa-east-1: its operator must still consent: 'trent operator region confirm ap-south-1' there\n" +
 			"sa-east-1: if that is refused or changes nothing, accept a token from it: 'trent operator region token create ap-south-1' there\n" +
-			"sa-east-1: until then it may refuse this one: refused\n",
+			"sa-east-1: until then it may refuse connections: refused\n",
 		"must also be forgotten in eu-west-1: 'trent operator region forget us-east-1' there",
 		"forgotten by eu-west-1; if that is intended, 'trent operator region forget us-west-2'",
 	} {

@@ -41,17 +41,38 @@ func TestPrintRegions(t *testing.T) {
 		},
 	}
 	var out bytes.Buffer
-	if err := printRegions(&out, all); err != nil {
+	if err := printRegions(&out, all, true); err != nil {
 		t.Fatal(err)
 	}
 	narrow(t, out.String())
 	for _, want := range []string{
 		"REGION ", "us-east-1       self ", "30h0m ago", "accepted", "100000 (27h47m)", authority, "1796020305243",
-		"us-east-1: identities are decided in ap-southeast-2 and 100000s old\n", "ap-southeast-2: it does not answer\n", "ap-southeast-2: its identities are decided here\n",
+		"us-east-1: identities are synced from ap-southeast-2 and 100000s old\n", "ap-southeast-2: it does not answer\n", "ap-southeast-2: it syncs its identities from this region\n",
 		"eu-west-1: introduced by ap-southeast-2; consent with 'trent operator region confirm eu-west-1'\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, &out)
+		}
+	}
+}
+
+func TestRegionSync(t *testing.T) {
+	peer := func(lag float64, untaken, missing, pending int) federation.RegionInfo {
+		return federation.RegionInfo{State: "federated", Reachable: true, Incarnation: 1796020305243, LagSeconds: &lag,
+			UntakenChanges: &untaken, MissingChanges: &missing, PendingChanges: &pending}
+	}
+	for want, r := range map[string]federation.RegionInfo{
+		"in sync":                                   peer(1.5, 0, 0, 0),
+		"3 changes behind":                          peer(1.5, 3, 0, 0),
+		"1 change ahead, 2 changes pending":         peer(1.5, 0, 1, 2),
+		"last synced 40s ago":                       peer(40, 0, 0, 0),
+		"unreachable for 2h0m":                      {State: "federated", LastContact: time.Now().Add(-2 * time.Hour)},
+		"connected (only the leader knows the lag)": {State: "federated", Reachable: true},
+		"-": {State: "forgotten"},
+	} {
+		var out strings.Builder
+		if err := printRegions(&out, []federation.RegionInfo{r}, false); err != nil || !strings.HasSuffix(out.String(), "  "+want+"\n") {
+			t.Errorf("printRegions(%+v) = %q, %v; want it to end with %q", r, out.String(), err, want)
 		}
 	}
 }
@@ -75,7 +96,7 @@ func TestPrintHomeChange(t *testing.T) {
 	narrow(t, out.String())
 	lines := strings.Split(out.String(), "\n")
 	for at, want := range map[int]string{
-		0: "Identities would be decided in region us-east-1; nothing is changed.", 1: "taken over           214", 2: "removed              322",
+		0: "Identities would be managed in region us-east-1; nothing is changed.", 1: "synced               214", 2: "removed              322",
 		3: "  root access key AKIAROOT of the root user of account 111122223333", 4: "  user arn:aws:iam::111122223333:user/u000",
 		23: "  user arn:aws:iam::111122223333:user/u019", 24: "  user: 280 more", 25: "  access key AKIA00 of arn:aws:iam::111122223333:user/u000",
 		45: "  access key: 1 more", 46: "",

@@ -14,9 +14,10 @@ import (
 )
 
 func regionTokenCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "token", Short: "Tokens with which other regions can federate with this one"}
+	cmd := &cobra.Command{Use: "token", Short: "Manage the tokens that other regions use to federate with this one"}
 	list := admin.Command(&cobra.Command{
-		Use: "list", Short: "List the valid tokens", Args: cli.Arguments(cobra.NoArgs),
+		Use: "list", Short: "List valid tokens", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator region token list",
 	}, operator.ListFederationTokens, nil, printRegionTokens)
 	cmd.AddCommand(regionTokenCreateCommand(), list, withdrawTokenCommand())
 	return cmd
@@ -25,15 +26,16 @@ func regionTokenCommand() *cobra.Command {
 func withdrawTokenCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "withdraw ID", SuggestFor: []string{"revoke", "delete"}, Short: "Withdraw a token, so that nobody can federate with it", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Withdraw a token, by its id in 'trent operator region token list', so that nobody can federate with it any more. A federation\n" +
-			"that was made with it stays: 'trent operator region remove' ends it.",
+		Use: "withdraw ID", SuggestFor: []string{"revoke", "delete"}, Short: "Withdraw a token, so that it can no longer be used", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Withdraw a token, so that it can no longer be used. 'trent operator region token list' shows the\n" +
+			"IDs. A region that has already joined stays federated; 'trent operator region remove' ends that.",
+		Example: "  trent operator region token withdraw 5f3a9c1e7b4d8a60",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := operator.WithdrawFederationToken.Do(cmd.Context(), &f, byName(args)); err != nil {
 				return err
 			}
 			return f.Print(cmd.OutOrStdout(), tokenWithdrawn{args[0]}, func(w io.Writer) error {
-				_, err := fmt.Fprintf(w, "Nobody can federate with token %s any more.\n", args[0])
+				_, err := fmt.Fprintf(w, "Token %s is withdrawn.\n", args[0])
 				return err
 			})
 		},

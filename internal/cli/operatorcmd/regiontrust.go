@@ -15,15 +15,17 @@ func regionTrustCommand() *cobra.Command {
 	var f admin.Flags
 	var stop bool
 	cmd := &cobra.Command{
-		Use: "trust REGION", Short: "Make this region, after a restore, trust another one on multi-Region keys", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Make this region, which was restored from an older state, trust another one on the multi-Region keys that both share. Do this\n" +
-			"only if the log asks for it: the other region reports newer versions without the signature of a region that was primary when\n" +
-			"this region's snapshot was saved, because regions did not sign then, or because this region was forgotten since. The other\n" +
-			"region could make itself the primary of these keys. The trust ends when everything was taken over, or with --stop.",
+		Use: "trust REGION", Short: "After a restore, trust a peer's versions of shared keys", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "After a restore, trust a peer's versions of the multi-Region keys that both regions share. Do this\n" +
+			"only if the log asks for it. That happens when the peer reports newer versions that no primary known\n" +
+			"to the snapshot has signed, because they predate signing or because this region was forgotten since.\n\n" +
+			"A trusted peer could make itself the primary of these keys. The trust ends when the regions are in\n" +
+			"sync, or with --stop.",
+		Example: "  trent operator region trust us-east-1",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			op, text := operator.TrustRegion, "Region %s is trusted until all that it reports about shared keys is taken over.\n"
+			op, text := operator.TrustRegion, "Region %s is trusted until the shared keys are in sync.\n"
 			if stop {
-				op, text = operator.DistrustRegion, "Region %s is trusted no more than any other.\n"
+				op, text = operator.DistrustRegion, "Region %s is no longer specially trusted.\n"
 			}
 			out, err := op.Call(cmd.Context(), &f, byName(args))
 			if err != nil {
@@ -36,6 +38,6 @@ func regionTrustCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().BoolVar(&stop, "stop", false, "end the trust")
+	cmd.Flags().BoolVar(&stop, "stop", false, "stop trusting the region")
 	return cmd
 }

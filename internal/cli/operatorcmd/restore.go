@@ -31,14 +31,16 @@ func snapshotRestoreCommand() *cobra.Command {
 		form                       cli.Format
 	)
 	cmd := &cobra.Command{
-		Use: "restore FILE|DIRECTORY", Short: "Begin a new cluster of the region with the state of a snapshot", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Begin a new cluster of the region with the state of a snapshot, on this node. No node of the old cluster may run on; further\n" +
-			"nodes join as new ones. The server must not be running.\n\n" +
-			"A directory is a copy of the target of continuous backup: the segments in it are replayed onto its newest snapshot.\n\n" +
-			"The HSM must hold the domain key, or take it in by way of a recovery key. Give the audit logs written since the snapshot\n" +
-			"(--audit-log, once for each node's): keys and material that were deleted since are not revived, and what was revoked or\n" +
-			"changed since is listed, to be done again. Without a trail that is complete the restore needs --accept-restoring-deleted-keys.\n\n" +
-			"Until the new state is complete the old one is not touched; what --replace replaces is kept beside it.",
+		Use: "restore FILE|DIRECTORY", Short: "Restore a snapshot into a new cluster on this node", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Restore a snapshot into a new cluster on this node. Stop all old nodes first, including this one,\n" +
+			"and never start the others again: join their machines as new nodes.\n\n" +
+			"A DIRECTORY is a copy of the continuous backup target. Its segments are replayed onto its newest\n" +
+			"snapshot.\n\n" +
+			"The HSM must hold the domain key, or import it with a recovery key. Pass each node's audit log with\n" +
+			"--audit-log: keys and key material deleted since the snapshot then stay deleted, and later\n" +
+			"revocations and changes are listed for you to reapply. Without complete audit logs you need\n" +
+			"--accept-restoring-deleted-keys.\n\n" +
+			"The old state is untouched until the new one is complete, and --replace keeps a copy of it.",
 		Example: "  trent operator snapshot restore region.snapshot --audit-log /backup/n1/audit\n" +
 			"  trent operator snapshot restore /backup/target --recovery-key recovery.key --passphrase-file passphrase --dry-run\n" +
 			"  trent operator snapshot restore /backup/target --until 2026-03-01T14:05:00Z --audit-log /var/lib/trent/audit --replace",
@@ -54,11 +56,14 @@ func snapshotRestoreCommand() *cobra.Command {
 			r.File = args[0]
 			if until != "" {
 				if r.Until, err = time.Parse(time.RFC3339, until); err != nil {
-					return exit.Usage(fmt.Errorf("--until is %q; it is a time with its zone, like 2026-03-01T14:05:00Z", until))
+					return exit.Usage(fmt.Errorf("--until is %q; it must be a time with a zone, such as 2026-03-01T14:05:00Z", until))
 				}
 			}
 			r.RecoveryKeys = func() ([]*recovery.Key, error) { return custodians.keysAnd(cmd, recoveryFiles, passphrases) }
+			progress := cli.NewProgress(cmd)
+			r.Progress = func(step string) { progress.Show("%s", step) }
 			report, err := r.Run(cmd.Context(), cfg)
+			progress.Clear()
 			switch {
 			case err == nil:
 				return printRestore(cmd.OutOrStdout(), form, report)
@@ -70,17 +75,17 @@ func snapshotRestoreCommand() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&path, "config", "", config.Usage)
-	flags.StringArrayVar(&r.AuditLogs, "audit-log", nil, "directory with the audit log of a node since the snapshot; can be given more than once")
-	flags.BoolVar(&r.AcceptRevival, "accept-restoring-deleted-keys", false, "restore although deleted keys and revoked rights may come back; it is audited")
-	flags.StringVar(&r.Confirmation, "confirmation", "", "what a second operator has made with 'trent operator confirmations restore DIGEST'")
-	flags.BoolVar(&r.AcceptUnusable, "accept-unusable-keys", false, "restore although the HSM cannot use every key; they stay in the state")
-	flags.BoolVar(&r.Replace, "replace", false, "replace the state that the data directory holds")
-	flags.BoolVar(&r.DryRun, "dry-run", false, "check everything, say what would be done and do nothing")
-	flags.StringVar(&r.Segments, "segments", "", "directory with segments of continuous backup to replay onto the snapshot")
+	flags.StringArrayVar(&r.AuditLogs, "audit-log", nil, "directory with a node's audit log since the snapshot (repeatable)")
+	flags.BoolVar(&r.AcceptRevival, "accept-restoring-deleted-keys", false, "restore even if deleted keys and revoked permissions may come back; recorded in the audit log")
+	flags.StringVar(&r.Confirmation, "confirmation", "", "code from a second operator's 'trent operator confirmations restore DIGEST'")
+	flags.BoolVar(&r.AcceptUnusable, "accept-unusable-keys", false, "restore even if the HSM cannot use every key; such keys are kept")
+	flags.BoolVar(&r.Replace, "replace", false, "replace the state in the data directory")
+	flags.BoolVar(&r.DryRun, "dry-run", false, "check everything and show what would happen, without changing anything")
+	flags.StringVar(&r.Segments, "segments", "", "directory with continuous backup segments to replay onto the snapshot")
 	flags.StringVar(&until, "until", "", "replay only the changes before this time (RFC 3339); later ones are listed")
-	flags.StringArrayVar(&r.DeletedKeys, "restore-deleted-key", nil, "id or ARN of a key that returns although it was deleted since; can be given more than once")
-	flags.StringArrayVar(&recoveryFiles, "recovery-key", nil, "recovery key by which the HSM takes the domain key in; can be given more than once")
-	flags.StringArrayVar(&passphrases, "passphrase-file", nil, "file with the recovery key's passphrase, - for standard input; one for all keys, or one for each")
+	flags.StringArrayVar(&r.DeletedKeys, "restore-deleted-key", nil, "ID or ARN of a key to restore even though it was deleted since (repeatable)")
+	flags.StringArrayVar(&recoveryFiles, "recovery-key", nil, "recovery key to import the domain key with (repeatable)")
+	flags.StringArrayVar(&passphrases, "passphrase-file", nil, "file with the passphrase, or - for standard input; one for all recovery keys, or one for each")
 	cli.RenamedFlag(cmd, "audit-trail", "audit-log")
 	cli.RenamedFlag(cmd, "accept-revival", "accept-restoring-deleted-keys")
 	newCAFlag(cmd, &r.NewCA)
@@ -120,12 +125,12 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 		}
 	}
 	section("Lost", len(report.Lost), func() { printChanges(&b, report.Lost) })
-	section("Not revived", len(report.NotRevived), func() {
+	section("Still deleted", len(report.NotRevived), func() {
 		for _, what := range report.NotRevived {
 			terminal.Say(&b, "  %s\n", what)
 		}
 	})
-	section("To do again", len(report.Reapply), func() { printChanges(&b, report.Reapply) })
+	section("To reapply", len(report.Reapply), func() { printChanges(&b, report.Reapply) })
 	terminal.Say(&b, "snapshot of region %s, %s, index %d: %s, %s, %s\n", report.Snapshot.Region,
 		report.Snapshot.RegionTime.Format(time.RFC3339), report.Snapshot.Index,
 		cli.Count(report.Snapshot.Accounts, "account"), cli.Count(report.Snapshot.Keys, "key"), cli.Count(report.Snapshot.Grants, "grant"))
@@ -137,7 +142,7 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 		terminal.Say(&b, "replayed up to %s, index %d: %s\n", p.RegionTime.Format(time.RFC3339), p.Index, cli.Count(p.Keys, "key"))
 	}
 	for _, id := range report.Returned {
-		terminal.Say(&b, "key %s was deleted since then, and returns because it was named\n", id)
+		terminal.Say(&b, "key %s was deleted since then and is restored as requested\n", id)
 	}
 	known := func(n int, what string) string {
 		switch {
@@ -154,7 +159,7 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 	} else {
 		terminal.Say(&b, "%s since then: those that no audit log shows are undone\n", known(len(report.NotRevived), "deletion"))
 	}
-	terminal.Say(&b, "%s since then undone, such as revocations: repeat what is listed under \"To do again\"\n", known(len(report.Reapply), "change"))
+	terminal.Say(&b, "%s since then undone, such as revocations: see the list \"To reapply\"\n", known(len(report.Reapply), "change"))
 	if !report.LogsEnd.IsZero() {
 		terminal.Say(&b, "the audit logs end at %s: if the region served after that, later changes are not counted\n", report.LogsEnd.UTC().Format(time.RFC3339))
 	}
@@ -167,14 +172,14 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 	if slices.ContainsFunc(report.Lost, func(c restore.Change) bool {
 		return c.Event == "SynchronizeMultiRegionKey" || c.Event == "SynchronizeIdentities"
 	}) {
-		fmt.Fprintln(&b, "Once the node runs, the other regions send again what had come from them, and what they know of this region's multi-Region keys.")
+		fmt.Fprintln(&b, "Once the node is running, it syncs identities and multi-Region keys from the other regions again.")
 	}
 	if len(report.Federations) > 0 {
 		terminal.Say(&b, "%d federations made since, which are lost: %s\n", len(report.Federations), strings.Join(report.Federations, ", "))
 		if report.Keyless {
 			terminal.Say(&b, "The snapshot is from before this region had its signing key. In each of them: trent operator region forget %s\n", report.Snapshot.Region)
 		}
-		terminal.Say(&b, "Federate anew with each: there 'trent operator region token create %s', here 'trent operator region join'.\n", report.Snapshot.Region)
+		terminal.Say(&b, "Federate again with each: there 'trent operator region token create %s', here 'trent operator region join'.\n", report.Snapshot.Region)
 	}
 	switch {
 	case report.DryRun:
@@ -182,9 +187,9 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 	case report.ClusterID != "":
 		terminal.Say(&b, "restored as cluster %s, node %s\n", report.ClusterID, report.NodeID)
 		if report.Kept != "" {
-			terminal.Say(&b, "what was there before is in %s\n", report.Kept)
+			terminal.Say(&b, "the previous state is in %s\n", report.Kept)
 		}
-		fmt.Fprintln(&b, "Start it with 'trent server', repeat what is listed, and join further nodes as new ones.")
+		fmt.Fprintln(&b, "Start it with 'trent server', reapply the listed changes, and join the other nodes as new ones.")
 		fmt.Fprintln(&b, newAuthority(report.Reissued))
 	}
 	_, err := io.WriteString(out, b.String())
@@ -209,10 +214,12 @@ func printChanges(b *strings.Builder, all []restore.Change) {
 
 func confirmationsRestoreCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "restore DIGEST", Short: "Confirm a restore that may bring back what was deleted", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Confirm the restore of a snapshot that may bring back deleted keys and revoked rights. 'trent operator snapshot restore' names the\n" +
-			"digest and accepts the code printed here as --confirmation. The environment must have the named operator's credentials\n" +
-			"(AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY). No node is contacted.",
+		Use: "restore DIGEST", Short: "Confirm a restore that may bring back deleted keys", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Confirm a restore that may bring back deleted keys and revoked permissions. 'trent operator snapshot\n" +
+			"restore' prints the digest, and takes the code printed here as --confirmation.\n\n" +
+			"Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to a named operator's credentials. No node is\n" +
+			"contacted.",
+		Example: "  trent operator confirmations restore 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, secret := os.Getenv("AWS_ACCESS_KEY_ID"), []byte(os.Getenv("AWS_SECRET_ACCESS_KEY"))
 			defer clear(secret)

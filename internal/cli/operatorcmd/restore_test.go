@@ -66,8 +66,8 @@ func TestRestoreNamesWhatIsWrong(t *testing.T) {
 	if err := errors.Join(os.WriteFile(passphrase, []byte("a long passphrase"), 0o600), os.Remove(fresh.HSM.PINFile)); err != nil {
 		t.Fatal(err)
 	}
-	says("public half", "recovery-key", "generate", key, "--passphrase-file", passphrase)
-	says("opens domain key", "recovery-key", "register", key+".pub")
+	says("public key", "recovery-key", "generate", key, "--passphrase-file", passphrase)
+	says("can recover domain key", "recovery-key", "register", key+".pub")
 	says("saved", "snapshot", "save", file)
 	restore := []string{"snapshot", "restore", target, "--dry-run", "--config", conf}
 	says("give the recovery key", restore...)

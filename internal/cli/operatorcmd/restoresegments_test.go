@@ -86,7 +86,7 @@ func TestUntilUndoesAMistake(t *testing.T) {
 	stale := clitest.AuditLog(t, "n1", map[uint64]string{1: `"eventName":"CreateKey"`})
 	_ = refused(exit.CodeHeld, "unknown after 20")
 	_ = refused(exit.CodeHeld, "the audit logs end before the segments do", "--audit-log", stale)
-	_ = refused(exit.CodeUsage, "a time with its zone", "--until", "yesterday")
+	_ = refused(exit.CodeUsage, "a time with a zone", "--until", "yesterday")
 	back := func(to time.Time, key string, more ...string) []string {
 		return append([]string{"--until", to.Format(time.RFC3339Nano), "--audit-log", f.Audit.Dir, "--restore-deleted-key", key}, more...)
 	}

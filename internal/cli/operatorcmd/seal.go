@@ -23,17 +23,18 @@ func sealCommand() *cobra.Command {
 	return cli.Group("seal", "Change or replace the PIN or seal of this node's embedded HSM", sealChangeCommand(), sealRecoverCommand())
 }
 
-const oldCopies = "Old copies of the token file, as in backups of the disk, still open with the old PIN or seal. They hold the\n" +
-	"domain key until you run 'trent operator rotate-domain-key --destroy-old', once every node is changed."
+const oldCopies = "Old copies of the token file, such as disk backups, still open with the old PIN or seal and contain\n" +
+	"the domain key. Once every node is changed, run 'trent operator rotate-domain-key --destroy-old'."
 
 func sealChangeCommand() *cobra.Command {
 	f := admin.Flags{Local: true}
 	var oldPIN, oldConfig string
 	cmd := &cobra.Command{
-		Use: "change", Short: "Protect the embedded HSM with the PIN or seal that the configuration names now", Args: cli.Arguments(cobra.NoArgs),
-		Long: "Protect the embedded HSM with the PIN or seal that the configuration names now. Edit the hsm block first.\n\n" +
-			"A running node reads its configuration file again and keeps serving; it does not need the old PIN or seal. A stopped\n" +
-			"node needs it. After a crash the token opens with either the old or the new one: run the command again.",
+		Use: "change", Short: "Switch the embedded HSM to the PIN or seal in the configuration", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Switch the embedded HSM to the PIN or seal in the configuration. Edit the hsm block first.\n\n" +
+			"A running node rereads its configuration and keeps serving. Only a stopped node needs the old PIN or\n" +
+			"seal. If the change is interrupted, the token opens with either the old or the new one: run the\n" +
+			"command again.",
 		Example: "  trent operator seal change\n  runuser -u trent -- trent operator seal change --old-pin-file /etc/trent/hsm.pin",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out, err := changeSeal(cmd, &f, oldPIN, oldConfig)
@@ -54,8 +55,8 @@ func sealChangeCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().StringVar(&oldPIN, "old-pin-file", "", "for a stopped node: file with the token's present PIN")
-	cmd.Flags().StringVar(&oldConfig, "old-config", "", "for a stopped node: configuration whose hsm block opens the token at present")
+	cmd.Flags().StringVar(&oldPIN, "old-pin-file", "", "for a stopped node: file with the token's current PIN")
+	cmd.Flags().StringVar(&oldConfig, "old-config", "", "for a stopped node: configuration whose hsm block currently opens the token")
 	return cmd
 }
 
@@ -97,9 +98,10 @@ func sealRecoverCommand() *cobra.Command {
 	var custodians shareFlags
 	var form cli.Format
 	cmd := &cobra.Command{
-		Use: "recover", Short: "Give a node whose PIN or seal is lost a new token, with the recovery key", Args: cli.Arguments(cobra.NoArgs),
-		Long: "Give a stopped node whose PIN or seal is lost a new token, protected as the configuration says. The domain key comes\n" +
-			"from the node's own data, by way of the recovery key: no snapshot is needed, and no change is lost. The old token is kept.",
+		Use: "recover", Short: "Recover a node whose PIN or seal is lost, using the recovery key", Args: cli.Arguments(cobra.NoArgs),
+		Long: "Recover a stopped node whose PIN or seal is lost. This creates a new token, protected as configured,\n" +
+			"and uses the recovery key to restore the domain key from the node's data. No snapshot is needed and\n" +
+			"no change is lost. The old token is kept.",
 		Example: "  runuser -u trent -- trent operator seal recover --recovery-key recovery.key --passphrase-file -",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(path)

@@ -26,12 +26,12 @@ import (
 type shareFlags struct{ files, identities []string }
 
 func (f *shareFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&f.files, "share", nil, "a custodian's share of the recovery key, in place of --recovery-key; once for each")
+	cmd.Flags().StringArrayVar(&f.files, "share", nil, "a custodian's share of the recovery key, instead of --recovery-key (repeatable)")
 	f.addIdentity(cmd)
 }
 
 func (f *shareFlags) addIdentity(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&f.identities, "identity", nil, "age identity or SSH key that decrypts a share; can be given more than once")
+	cmd.Flags().StringArrayVar(&f.identities, "identity", nil, "age identity or SSH key that decrypts a share (repeatable)")
 }
 
 func console(cmd *cobra.Command) shares.Console {
@@ -68,7 +68,7 @@ func (f *shareFlags) keyOr(cmd *cobra.Command, file, passphrase string) (key *re
 	case len(f.files) == 0:
 		return readRecoveryKey(file, passphrase, cmd.InOrStdin())
 	case file != "" || passphrase != "":
-		return nil, exit.Usage(errors.New("--share stands in place of --recovery-key and --passphrase-file; a share's passphrase is asked for"))
+		return nil, exit.Usage(errors.New("--share cannot be combined with --recovery-key or --passphrase-file; you are prompted for a share's passphrase"))
 	}
 	err = f.use(cmd, func(all []*shares.Share) (err error) {
 		key, err = shares.Combine(all)
@@ -95,9 +95,10 @@ func ceremonyCommand() *cobra.Command {
 	var threshold int
 	var custodians []string
 	cmd := &cobra.Command{
-		Use: "ceremony DIRECTORY", Short: "Make a recovery key in shares, of which several custodians' are needed", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Make a recovery key that nobody sees, on a machine that is offline. The new DIRECTORY gets one share for each custodian,\n" +
-			"encrypted to them with age; the public half, to be registered; and a record to print and sign.",
+		Use: "ceremony DIRECTORY", Short: "Generate a recovery key and split it into shares for several custodians", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Generate a recovery key and split it into shares. Nobody sees the whole key. Run this on an offline\n" +
+			"machine. It creates DIRECTORY with one share per custodian (encrypted with age), the public key to\n" +
+			"register, and a record to print and sign.",
 		Example: "  trent operator recovery-key ceremony ceremony-1 --threshold 2 \\\n" +
 			"    --custodian ann=ann.recipient --custodian bob=id_ed25519.pub --custodian cem=passphrase",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -124,8 +125,8 @@ func ceremonyCommand() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&threshold, "threshold", 0, "how many shares open the key; at least 2")
-	cmd.Flags().StringArrayVar(&custodians, "custodian", nil, "NAME= and an age recipient, a public SSH key, a file with these, or the word passphrase; once for each")
+	cmd.Flags().IntVar(&threshold, "threshold", 0, "number of shares needed to recover the key, at least 2")
+	cmd.Flags().StringArrayVar(&custodians, "custodian", nil, "NAME=RECIPIENT: an age recipient, an SSH public key, a file of these, or \"passphrase\" (repeatable)")
 	cli.FormatFlag(cmd, &form)
 	return cmd
 }
@@ -135,7 +136,7 @@ func verifyShareCommand() *cobra.Command {
 	var f shareFlags
 	var record string
 	cmd := &cobra.Command{
-		Use: "verify-share FILE", Short: "Check that one share opens and is intact, without the others", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "verify-share FILE", Short: "Check that one share decrypts and is intact", Args: cli.Arguments(cobra.ExactArgs(1)),
 		Example: "  trent operator recovery-key verify-share share-1-ann.age --identity ann.key --record record.txt",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var recorded []byte
@@ -173,9 +174,10 @@ func rehearseCommand() *cobra.Command {
 	var f shareFlags
 	var keyFile, passphrase string
 	cmd := &cobra.Command{
-		Use: "rehearse [SNAPSHOT]", Short: "Open the recovery key, and a snapshot with it, without restoring", Args: cli.Arguments(cobra.MaximumNArgs(1)),
-		Long: "Open the recovery key, and decrypt and check a whole snapshot with it. It needs no node and writes nothing. The key is\n" +
-			"in this machine's memory meanwhile: use one that is fit for a ceremony.",
+		Use: "rehearse [SNAPSHOT]", Short: "Test a recovery key or its shares, without restoring", Args: cli.Arguments(cobra.MaximumNArgs(1)),
+		Long: "Test a recovery key or its shares, and verify a snapshot with it. This needs no node and writes\n" +
+			"nothing. The key is held in memory while it runs, so use a machine that you would trust with a\n" +
+			"ceremony.",
 		Example: "  trent operator recovery-key rehearse region.snapshot --share share-1-ann.age --identity ann.key --share share-3-cem.age",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 { // before anybody types a passphrase
@@ -202,27 +204,30 @@ func rehearseCommand() *cobra.Command {
 				return err
 			}
 			var snapshot *restore.Snapshot
-			opens := "Name a snapshot to prove that it opens the region's data."
+			opens := "Pass a snapshot to prove that it can decrypt the region's data."
 			if len(args) > 0 {
+				progress := cli.NewProgress(cmd)
+				progress.Show("Decrypting and verifying the snapshot")
 				snapshot, err = restore.Inspect(args[0], func(file *backup.File) ([]byte, error) { return region.OpenBackupOffline(cmd.Context(), file, key) })
+				progress.Clear()
 				if err != nil {
-					return fmt.Errorf("%s is whole, but does not open the snapshot: %w", name, err)
+					return fmt.Errorf("%s is intact, but cannot decrypt the snapshot: %w", name, err)
 				}
 				for _, d := range snapshot.DomainKeys {
 					if !slices.Contains(d.WrappedFor, name) {
 						return fmt.Errorf("%s cannot restore this snapshot: it lacks version %d of the domain key. Save a new one once the rotation has ended", name, d.Version)
 					}
 				}
-				opens = fmt.Sprintf("It opens the snapshot of %s at index %d, with %s. Nothing was restored.", snapshot.Region, snapshot.Index, cli.Count(snapshot.Keys, "key"))
+				opens = fmt.Sprintf("It decrypts the snapshot of %s at index %d, with %s. Nothing was restored.", snapshot.Region, snapshot.Index, cli.Count(snapshot.Keys, "key"))
 			}
 			if form == cli.FormatJSON {
 				return encode(cmd.OutOrStdout(), map[string]any{"name": name, "snapshot": snapshot})
 			}
-			return terminal.Say(cmd.OutOrStdout(), "ok: %s is whole. %s\n", name, opens)
+			return terminal.Say(cmd.OutOrStdout(), "ok: %s is intact. %s\n", name, opens)
 		},
 	}
 	f.add(cmd)
-	cmd.Flags().StringVar(&keyFile, "recovery-key", "", "a recovery key that is one file")
+	cmd.Flags().StringVar(&keyFile, "recovery-key", "", "recovery key file, instead of shares")
 	passphraseFlag(cmd, &passphrase)
 	cli.FormatFlag(cmd, &form)
 	return cmd
@@ -230,24 +235,25 @@ func rehearseCommand() *cobra.Command {
 
 var errNoRecoveryKey = errors.New("give the recovery key with --recovery-key, or its shares with --share")
 
-const oldShares = "The old recovery keys and their shares still open the snapshots and continuous backups made before, with every key in\n" +
-	"them. Save a new snapshot and rehearse with it; then destroy the old backups and shares."
+const oldShares = "The old recovery keys and their shares can still decrypt earlier snapshots and continuous backups,\n" +
+	"including every key in them. Save a new snapshot and rehearse with it, then destroy the old backups\n" +
+	"and shares."
 
 func replaceRecoveryCommand() *cobra.Command {
 	var f admin.Flags
 	var yes bool
 	in := membership.RotationRequest{DestroyOld: true}
 	cmd := &cobra.Command{
-		Use: "replace FILE.pub|DIRECTORY", Short: "Replace all recovery keys by a new one, as when a custodian leaves", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Replace all registered recovery keys by a new one, and rotate the domain key with --destroy-old, so that the old ones open\n" +
-			"nothing that is saved afterwards. It needs no old share.\n\n" + oldShares,
+		Use: "replace FILE.pub|DIRECTORY", Short: "Replace all recovery keys with a new one, for example when a custodian leaves", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Replace all registered recovery keys with a new one. This rotates the domain key with --destroy-old,\n" +
+			"so that the old keys cannot decrypt anything saved later. No old share is needed.\n\n" + oldShares,
 		Example: "  trent operator recovery-key replace ceremony-2/recovery.pub --yes",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if in.RecoveryKey, err = readPublic(args[0]); err != nil {
 				return exit.Usage(err)
 			}
 			if !in.DryRun && !yes {
-				return exit.Held(fmt.Errorf("%s\nRun it again with --yes to confirm, or with --dry-run to see what would be done", deadBackups))
+				return exit.Held(fmt.Errorf("%s\nRerun with --yes to confirm, or with --dry-run to preview", deadBackups))
 			}
 			if err := rotate(cmd, &f, in, false); err != nil || in.DryRun {
 				return err
@@ -257,7 +263,7 @@ func replaceRecoveryCommand() *cobra.Command {
 		},
 	}
 	f.Add(cmd)
-	cmd.Flags().BoolVar(&in.DryRun, "dry-run", false, "say what would be done and do nothing")
-	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the older versions of the domain key are destroyed")
+	cmd.Flags().BoolVar(&in.DryRun, "dry-run", false, "show what would happen, without changing anything")
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm destroying the old domain key versions")
 	return cmd
 }

@@ -28,20 +28,22 @@ import (
 )
 
 func snapshotCommand() *cobra.Command {
-	return cli.Group("snapshot", "Save, inspect, verify and restore the region's state",
+	return cli.Group("snapshot", "Save, inspect, verify and restore snapshots",
 		snapshotSaveCommand(), snapshotReadCommand("inspect", "Show the contents of a snapshot", true),
-		snapshotReadCommand("verify", "Read a whole snapshot, decrypt it and check it", false), snapshotRestoreCommand())
+		snapshotReadCommand("verify", "Decrypt a snapshot and verify it", false), snapshotRestoreCommand())
 }
 
 func snapshotSaveCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "save FILE", Short: "Save the region's state to a new file, encrypted, and verify the file", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Save the region's state to a new file, encrypted, and verify the file. It contains every change that was acknowledged before.\n" +
-			"Opening it needs an HSM with the domain key, or a recovery key that was registered when it was taken; key material in\n" +
-			"it is additionally wrapped under the domain key.",
+		Use: "save FILE", Short: "Save an encrypted snapshot to a new file and verify it", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Save an encrypted snapshot to a new file and verify it. It contains every change acknowledged so\n" +
+			"far.\n\n" +
+			"To decrypt it you need an HSM with the domain key, or a recovery key that was registered when it was\n" +
+			"taken. Key material inside it is also wrapped with the domain key.",
+		Example: "  trent operator snapshot save region.snapshot",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := saveSnapshot(cmd.Context(), &f, args[0]); err != nil {
+			if err := saveSnapshot(cmd.Context(), &f, args[0], cli.NewProgress(cmd)); err != nil {
 				return err
 			}
 			// A node on another machine does not reveal the file key.
@@ -67,16 +69,30 @@ func snapshotSaveCommand() *cobra.Command {
 }
 
 // saveSnapshot writes the node's snapshot to a new file, which has a temporary name until it is complete.
-func saveSnapshot(ctx context.Context, f *admin.Flags, path string) error {
+func saveSnapshot(ctx context.Context, f *admin.Flags, path string, progress *cli.Progress) error {
+	progress.Show("Taking the snapshot")
+	defer progress.Clear()
 	from, err := operator.SaveSnapshot.Open(ctx, f, operator.None{})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = from.Close() }()
 	return durable.Create(path, func(to *os.File) error {
-		_, err := io.Copy(to, from)
+		_, err := io.Copy(io.MultiWriter(to, &savedBytes{progress: progress}), from)
 		return err
 	})
+}
+
+// savedBytes shows how much was written to it.
+type savedBytes struct {
+	progress *cli.Progress
+	n        int64
+}
+
+func (s *savedBytes) Write(p []byte) (int, error) {
+	s.n += int64(len(p))
+	s.progress.Show("Saving the snapshot: %.1f MB", float64(s.n)/1e6)
+	return len(p), nil
 }
 
 // snapshotSource is a snapshot and what can open it.
@@ -88,20 +104,24 @@ type snapshotSource struct {
 }
 
 func (s *snapshotSource) keyFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&s.recoveryFile, "recovery-key", "", "open it with this recovery key instead of an HSM")
+	cmd.Flags().StringVar(&s.recoveryFile, "recovery-key", "", "decrypt with this recovery key instead of an HSM")
 	passphraseFlag(cmd, &s.passphrase)
 	s.shares.add(cmd)
 }
 
 // report reads and checks a whole file.
 func (s *snapshotSource) report(cmd *cobra.Command, path string) (*restore.Snapshot, error) {
+	progress := cli.NewProgress(cmd)
+	defer progress.Clear()
 	if s.digestOnly {
+		progress.Show("Checking the snapshot")
 		return restore.CheckDigest(path)
 	}
 	key, err := s.shares.keyOr(cmd, s.recoveryFile, s.passphrase)
 	if err != nil {
 		return nil, err
 	}
+	progress.Show("Decrypting and verifying the snapshot")
 	return restore.Inspect(path, func(f *backup.File) ([]byte, error) { return s.openKey(cmd.Context(), f, key) })
 }
 
@@ -115,7 +135,7 @@ func (s *snapshotSource) openKey(ctx context.Context, f *backup.File, key *recov
 		return nil, err
 	}
 	if s.Remote() != "" {
-		return nil, exit.Usage(errors.New("a snapshot can be decrypted only on a node's own machine or with --recovery-key; --digest-only works everywhere"))
+		return nil, exit.Usage(errors.New("a snapshot can be decrypted only on a node or with --recovery-key; --digest-only works everywhere"))
 	}
 	out, err := operator.OpenSnapshot.Call(ctx, s, *in)
 	var refused *net.OpError
@@ -138,8 +158,12 @@ func snapshotReadCommand(use, short string, show bool) *cobra.Command {
 	var s snapshotSource
 	cmd := &cobra.Command{
 		Use: use + " FILE", Short: short, Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: short + ". It is opened by the node on this machine, by its HSM if the node is not running, or by a recovery key. With --digest-only\n" +
-			"none of these is needed: the command shows the header and detects damage to the file, but not forgery.",
+		Long: short + ".\n\n" +
+			"The snapshot is decrypted by the local node, by its HSM if the node is stopped, or with a recovery\n" +
+			"key. --digest-only needs none of these:\n" +
+			"it shows the header and detects corruption, but not tampering.",
+		Example: "  trent operator snapshot " + use + " region.snapshot\n" +
+			"  trent operator snapshot " + use + " region.snapshot --recovery-key recovery.key --passphrase-file -",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := s.report(cmd, args[0])
 			if err != nil {
@@ -151,9 +175,9 @@ func snapshotReadCommand(use, short string, show bool) *cobra.Command {
 				}
 				var err error
 				if r.Decrypted {
-					_, err = fmt.Fprintf(w, "ok: decrypted and whole, index %d, digest %s\n", r.Index, r.Digest)
+					_, err = fmt.Fprintf(w, "ok: decrypted and intact, index %d, digest %s\n", r.Index, r.Digest)
 				} else {
-					_, err = fmt.Fprintf(w, "ok: whole, not decrypted, index %d\n", r.Index)
+					_, err = fmt.Fprintf(w, "ok: intact, not decrypted, index %d\n", r.Index)
 				}
 				return err
 			})
@@ -161,7 +185,7 @@ func snapshotReadCommand(use, short string, show bool) *cobra.Command {
 	}
 	s.Add(cmd)
 	s.keyFlags(cmd)
-	cmd.Flags().BoolVar(&s.digestOnly, "digest-only", false, "do not decrypt it")
+	cmd.Flags().BoolVar(&s.digestOnly, "digest-only", false, "check the digest without decrypting")
 	return cmd
 }
 
@@ -171,7 +195,7 @@ func printSnapshot(w io.Writer, r *restore.Snapshot) error {
 	for _, d := range r.DomainKeys {
 		wrapped := "wrapped for " + strings.Join(d.WrappedFor, ", ")
 		if len(d.WrappedFor) == 0 {
-			wrapped = "wrapped for nobody: an HSM that holds it is needed"
+			wrapped = "no wrapped copy: an HSM that holds it is needed"
 		}
 		err = errors.Join(err, terminal.Say(w, "needs domain key version %d (%s), %s\n", d.Version, d.ID, wrapped))
 	}

@@ -20,8 +20,8 @@ func xksCommand() *cobra.Command {
 	cmd := cli.Group("xks", "Serve keys to the external key stores of AWS accounts",
 		xksCreateCommand(), xksListCommand(), xksKeyCommand(), xksCredentialCommand(), xksPolicyCommand(),
 		xksSwitch("delete", "Delete a served store with its credentials; the KMS keys stay", operator.DeleteServedStore),
-		xksSwitch("block", "Refuse all requests to a store: nothing that AWS has encrypted with its keys can be decrypted", operator.BlockServedStore),
-		xksSwitch("unblock", "Make a blocked store answer again", operator.UnblockServedStore))
+		xksSwitch("block", "Block a store: AWS can then decrypt nothing that was encrypted with its keys", operator.BlockServedStore),
+		xksSwitch("unblock", "Unblock a store", operator.UnblockServedStore))
 	cmd.Long = cmd.Short + ", or of other regions.\nA served store is a set of keys with credentials of its own. AWS KMS calls it as an external key store proxy."
 	return cmd
 }
@@ -40,7 +40,8 @@ func xksCreateCommand() *cobra.Command {
 		path string
 	)
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Create a served store and print its proxy configuration file, with the credential, once", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "create NAME", Short: "Create a served store and print its proxy configuration once", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent operator xks create orders > proxy.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := operator.CreateServedStore.Call(cmd.Context(), &f, operator.ServedStoreRequest{Name: args[0], Path: path})
 			if err != nil {
@@ -57,6 +58,7 @@ func xksCreateCommand() *cobra.Command {
 func xksListCommand() *cobra.Command {
 	return admin.Command(&cobra.Command{
 		Use: "list", Short: "List the served stores with their keys and credentials", Args: cli.Arguments(cobra.NoArgs),
+		Example: "  trent operator xks list",
 	}, operator.ListServedStores, nil, func(out io.Writer, all []region.ServedStoreInfo) error {
 		t := cli.NewTable(out, "STORE\tSTATE\tPATH\tCREDENTIALS\tEXTERNAL KEY ID\tUSE\tKEY")
 		for _, s := range all {
@@ -82,7 +84,10 @@ func xksListCommand() *cobra.Command {
 func byName(args []string) operator.ByName { return operator.ByName{Name: args[0]} }
 
 func xksSwitch(name, short string, op operator.Row[operator.ByName, operator.None]) *cobra.Command {
-	return admin.Command(&cobra.Command{Use: name + " NAME", Short: short, Args: cli.Arguments(cobra.ExactArgs(1))}, op, byName, nil)
+	return admin.Command(&cobra.Command{
+		Use: name + " NAME", Short: short, Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent operator xks " + name + " orders",
+	}, op, byName, nil)
 }
 
 func xksKeyCommand() *cobra.Command {
@@ -92,8 +97,9 @@ func xksKeyCommand() *cobra.Command {
 		use string
 	)
 	add := &cobra.Command{
-		Use: "add NAME [KEY]", Short: "Serve a key, given by id, ARN or alias, or a new one; also changes what a served key may be used for",
-		Args: cli.Arguments(cobra.RangeArgs(1, 2)),
+		Use: "add NAME [KEY]", Short: "Serve an existing or new key, or change what a served key may be used for",
+		Args:    cli.Arguments(cobra.RangeArgs(1, 2)),
+		Example: "  trent operator xks key add orders alias/orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := operator.PutServedKeyRequest{Name: args[0], ServedKeyWish: region.ServedKeyWish{ID: id}}
 			if len(args) == 2 {
@@ -122,17 +128,19 @@ func xksKeyCommand() *cobra.Command {
 	add.Flags().StringVar(&id, "id", "", "external key id (XksKeyId; default: the key's own id)")
 	add.Flags().StringVar(&use, "use", "encrypt,decrypt", "what the key may be used for: encrypt, decrypt, both or none")
 	remove := admin.Command(&cobra.Command{
-		Use: "remove NAME ID", Short: "Stop serving a key; only the same key can get its external key id again", Args: cli.Arguments(cobra.ExactArgs(2)),
+		Use: "remove NAME ID", Short: "Stop serving a key; its external key ID stays reserved for it", Args: cli.Arguments(cobra.ExactArgs(2)),
+		Example: "  trent operator xks key remove orders 1234abcd-12ab-34cd-56ef-1234567890ab",
 	}, operator.DeleteServedKey, func(args []string) operator.DeleteServedKeyRequest {
 		return operator.DeleteServedKeyRequest{Name: args[0], ID: args[1]}
 	}, nil)
-	return cli.Group("key", "Keys of a served store", add, remove)
+	return cli.Group("key", "Manage the keys of a served store", add, remove)
 }
 
 func xksCredentialCommand() *cobra.Command {
 	var f admin.Flags
 	add := &cobra.Command{
-		Use: "add NAME", Short: "Create a second credential for a changeover, and print the new proxy configuration file, once", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Use: "add NAME", Short: "Add a second credential for rotation and print the new proxy configuration once", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Example: "  trent operator xks credential add orders > proxy.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := operator.CreateServedCredential.Call(cmd.Context(), &f, byName(args))
 			if err != nil {
@@ -143,17 +151,19 @@ func xksCredentialCommand() *cobra.Command {
 	}
 	f.Add(add)
 	remove := admin.Command(&cobra.Command{
-		Use: "remove NAME ACCESS-KEY-ID", Short: "Remove a credential, with immediate effect", Args: cli.Arguments(cobra.ExactArgs(2)),
+		Use: "remove NAME ACCESS-KEY-ID", Short: "Remove a credential, effective immediately", Args: cli.Arguments(cobra.ExactArgs(2)),
+		Example: "  trent operator xks credential remove orders ABCDE2345670EXAMPLE2",
 	}, operator.DeleteServedCredential, func(args []string) operator.ByAccessKey {
 		return operator.ByAccessKey{Name: args[0], AccessKeyID: args[1]}
 	}, nil)
-	return cli.Group("credential", "Credentials of a served store", add, remove)
+	return cli.Group("credential", "Manage the credentials of a served store", add, remove)
 }
 
 func xksPolicyCommand() *cobra.Command {
 	var f admin.Flags
 	cmd := &cobra.Command{
-		Use: "policy NAME FILE", Short: "Set the policy that says who may use a store for what; an empty file removes it", Args: cli.Arguments(cobra.ExactArgs(2)),
+		Use: "policy NAME FILE", Short: "Set a store's access policy; an empty file removes it", Args: cli.Arguments(cobra.ExactArgs(2)),
+		Example: "  trent operator xks policy orders policy.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := textfile.Read(args[1])
 			if err != nil {

@@ -22,9 +22,10 @@ import (
 func Command() *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
-		Use:   "server",
-		Short: "Run a node of a region from a configuration file",
-		Args:  cli.Arguments(cobra.NoArgs),
+		Use:     "server",
+		Short:   "Run a node from a configuration file",
+		Args:    cli.Arguments(cobra.NoArgs),
+		Example: "  trent server --config /etc/trent/node.hcl",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(path)
 			if err != nil {

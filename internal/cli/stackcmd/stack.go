@@ -23,7 +23,7 @@ import (
 
 // Command returns trent stack.
 func Command() *cobra.Command {
-	cmd := cli.Group("stack", "Deploy the keys, aliases, roles and policies of a CloudFormation template",
+	cmd := cli.Group("stack", "Deploy the keys, aliases, roles and policies in a CloudFormation template",
 		planCommand(), deployCommand(), deleteCommand())
 	cmd.Long = cmd.Short + ".\nThe commands read the environment of the AWS CLI: AWS_ENDPOINT_URL_KMS, AWS_REGION, AWS_ACCESS_KEY_ID,\n" +
 		"AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN and AWS_CA_BUNDLE."
@@ -128,7 +128,7 @@ func writeOutputs(out io.Writer, file string, outputs map[string]string) error {
 
 func deleteCommand() *cobra.Command {
 	var o options
-	cmd := o.command("delete NAME", "Remove what a stack has made, except what its DeletionPolicy retains",
+	cmd := o.command("delete NAME", "Delete a stack's resources, except those that their DeletionPolicy retains",
 		"trent stack delete orders --remove-keys", func(cmd *cobra.Command) error {
 			_, err := o.Deploy(cmd.Context())
 			return err
