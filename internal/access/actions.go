@@ -59,7 +59,7 @@ func actionsOn(c *region.Call, key *fsm.Key, patterns []string) (actions []strin
 		}
 	}
 	if i := slices.Index(matched, false); i >= 0 {
-		return nil, fault.New(fault.ValidationException, "%q is no action on a key. Write it as in a policy, such as kms:Decrypt.", patterns[i])
+		return nil, fault.New(fault.ValidationException, "%q is not an action on a key. Write it as in a policy, such as kms:Decrypt.", patterns[i])
 	}
 	return actions, nil
 }

@@ -74,7 +74,7 @@ func (s *study) newParty(shown Principal, caller *region.Caller) *party {
 	case p.External && who.Account != "":
 		p.subject.Identity, p.subject.Session, p.proviso = everything(), everything(), "their own account allows it"
 	case p.Type == FederatedUser:
-		p.subject.Session, p.proviso = everything(), "the policies of the session and of its maker allow it"
+		p.subject.Session, p.proviso = everything(), "the policies of the session and of its creator allow it"
 	}
 	return p
 }

@@ -102,7 +102,7 @@ func GetKeyAccess(svc *region.Service, _ context.Context, c *region.Call, in *Ge
 		return row, shown
 	})
 	if err == nil && in.Principal != "" && len(out.Principals) == 0 && !out.Truncated && !in.Marker.Set {
-		err = fault.New(fault.NotFoundException, "%q is no user or role of the account, and no policy or grant names it.", in.Principal)
+		err = fault.New(fault.NotFoundException, "%q is not a user or role of the account, and no policy or grant names it.", in.Principal)
 	}
 	return out, err
 }

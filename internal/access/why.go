@@ -120,7 +120,7 @@ func (find Find) ExplainRefusal(svc *region.Service, ctx context.Context, c *reg
 	s := newStudy(svc, c)
 	p := s.callerOf(e)
 	if p == nil {
-		return nil, fault.New(fault.NotFoundException, "The caller, %s, is no user or role of the account today. It was told: %s",
+		return nil, fault.New(fault.NotFoundException, "The caller, %s, is not a user or role of the account today. It was told: %s",
 			cmp.Or(e.UserIdentity.ARN, e.UserIdentity.InvokedBy, e.UserIdentity.Type), e.ErrorMessage)
 	}
 	out := &ExplainRefusalOutput{

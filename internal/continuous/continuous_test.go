@@ -385,7 +385,7 @@ func TestBadSegmentsAreNamed(t *testing.T) {
 		},
 		"cut off":          func(l *lab, path, _ string) { edit(l, path, func(b []byte) []byte { return b[:40] }) },
 		"does not decrypt": func(l *lab, path, _ string) { forge(l, path, func(b []byte) { b[len(b)-30] ^= 1 }) },
-		"foreign: of cluster another": func(l *lab, path, _ string) {
+		"foreign: it is from cluster another": func(l *lab, path, _ string) {
 			forge(l, path, inHeader(l.base.Region().ClusterID, "another"))
 		},
 		"of region eu-east-1": func(l *lab, path, _ string) { forge(l, path, inHeader("us-east-1", "eu")) },
@@ -483,7 +483,7 @@ func TestOtherClustersOfTheRegion(t *testing.T) {
 		a.shipSnapshot()
 		l.change(1, settle)
 		l.base = old
-		_ = l.refuses("the region went on as cluster next")
+		_ = l.refuses("the region continued as cluster next")
 		if got := testutil.Must(l.replay(time.Now()))(l); got.Highest != a.machine.State().Index() {
 			l.Errorf("Replay(until) knows of index %d, want the later cluster's %d", got.Highest, a.machine.State().Index())
 		}

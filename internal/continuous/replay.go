@@ -21,7 +21,7 @@ import (
 type OpenFunc func(d *backup.DomainKey, f *backup.File) ([]byte, error)
 
 // ErrNoDomainKey is for an OpenFunc that cannot get the domain key version. The file is not at fault.
-var ErrNoDomainKey = errors.New("its domain key is not at hand")
+var ErrNoDomainKey = errors.New("its domain key is not available")
 
 // Record is an audit record of the change at an index.
 type Record struct {
@@ -179,7 +179,7 @@ func (r *replay) segment(f *found, snapshot uint64) error {
 		return nil
 	}
 	if !known {
-		return fmt.Errorf("it is altered or foreign: the region has no domain key version %d there", f.header.SealedUnder)
+		return fmt.Errorf("it was altered or belongs to another region: this one has no domain key version %d at that point", f.header.SealedUnder)
 	}
 	entries, digest, err := r.read(f, &d)
 	if err != nil {
@@ -189,9 +189,9 @@ func (r *replay) segment(f *found, snapshot uint64) error {
 	switch {
 	case continues && last.header.Segment.Number >= s.Number && !bytes.Equal(last.digest, digest),
 		continues && last.header.Segment.Number == s.Number-1 && !bytes.Equal(last.digest, s.Previous):
-		return fmt.Errorf("it does not follow from %s: they are of two histories, as after a disk was put back", last.path)
+		return fmt.Errorf("it does not follow from %s: their histories diverge, as happens when a disk is rolled back", last.path)
 	case (continues || s.After > snapshot) && r.missing(f) != "":
-		r.note("%s; no change is lost by that", r.missing(f))
+		r.note("%s; no change is lost", r.missing(f))
 	}
 	r.chains[s.Chain] = link{f, digest}
 	at := r.Latest.Index()
@@ -222,7 +222,7 @@ func (r *replay) read(f *found, d *backup.DomainKey) (entries []entry, digest []
 	hash := sha256.New()
 	err = withFile(f.path, hash, func(file *backup.File) error {
 		if s := file.Header.Segment; s == nil || segmentName(&file.Header) != segmentName(&f.header) {
-			return errors.New("it has changed while it was read")
+			return errors.New("it changed while it was being read")
 		}
 		key, err := r.open(d, file)
 		if err != nil {

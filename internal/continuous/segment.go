@@ -70,7 +70,7 @@ func decodeEntries(body []byte, h *backup.Header) (entries []entry, err error) {
 		return nil, err
 	}
 	if !leads(entries, h.Segment.After, h.Index) {
-		return nil, errors.New("its entries are not those that its header names")
+		return nil, errors.New("its entries do not match its header")
 	}
 	return entries, nil
 }
@@ -105,7 +105,7 @@ func withFile(path string, seen io.Writer, use func(*backup.File) error) error {
 func readHeader(path string, segment bool) (h backup.Header, err error) {
 	err = withFile(path, io.Discard, func(f *backup.File) error {
 		if h = f.Header; (h.Segment != nil) != segment {
-			return errors.New("it is another kind of file than its name says")
+			return errors.New("its contents do not match its file name")
 		}
 		return nil
 	})

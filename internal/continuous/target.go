@@ -57,7 +57,7 @@ func NewestSnapshot(dir, region string, until time.Time) (string, error) {
 	}
 	for _, path := range paths {
 		if h, ok := headers[path]; ok && h.ClusterID != headers[newest].ClusterID && h.CreatedAt > headers[newest].CreatedAt+clockSlack {
-			return "", fmt.Errorf("snapshot %s has the highest index, but %s is younger and of another cluster. "+
+			return "", fmt.Errorf("snapshot %s has the highest index, but %s is newer and from another cluster. "+
 				"One of the two may be a rehearsal: move its snapshots and segments out of the directory", newest, path)
 		}
 	}
@@ -113,7 +113,7 @@ func (r *replay) list(dir string, snapshot *backup.Header) (all []found, err err
 		case filepath.Base(path) != segmentName(&h):
 			return nil, segmentError(path, fmt.Errorf("it was renamed or reordered: by its header it is %s", segmentName(&h)))
 		case h.Region != snapshot.Region || h.Partition != snapshot.Partition || h.ClusterID != snapshot.ClusterID && incarnation == 0:
-			return nil, segmentError(path, fmt.Errorf("it is foreign: of cluster %s of region %s, and the snapshot of cluster %s of %s",
+			return nil, segmentError(path, fmt.Errorf("it is foreign: it is from cluster %s of region %s, but the snapshot is from cluster %s of %s",
 				h.ClusterID, h.Region, snapshot.ClusterID, snapshot.Region))
 		case h.ClusterID == snapshot.ClusterID:
 			began = min(began, h.CreatedAt)
@@ -126,7 +126,7 @@ func (r *replay) list(dir string, snapshot *backup.Header) (all []found, err err
 			}
 			others[h.ClusterID] = fmt.Sprintf("the segments of the earlier cluster %s, such as %s, are not needed", h.ClusterID, path)
 		case r.until.IsZero():
-			return nil, fmt.Errorf("segment %s is foreign: the region went on as cluster %s after this snapshot. "+
+			return nil, fmt.Errorf("segment %s is foreign: the region continued as cluster %s after this snapshot. "+
 				"Restore a snapshot of that cluster, or give --until. If it was a rehearsal, move its files out of the directory", path, h.ClusterID)
 		default:
 			others[h.ClusterID] = fmt.Sprintf("the segments of the later cluster %s, such as %s, were not read", h.ClusterID, path)

@@ -138,7 +138,7 @@ func (o *Options) several() (bool, error) {
 	case err != nil:
 		return false, err
 	case o.Nodes < 1 || o.Nodes > maxNodes:
-		return false, exit.Usage(fmt.Errorf("--nodes is %d; 1 to %d are possible", o.Nodes, maxNodes))
+		return false, exit.Usage(fmt.Errorf("--nodes is %d; it must be 1 to %d", o.Nodes, maxNodes))
 	case have > o.Nodes:
 		return false, exit.Usage(fmt.Errorf("%s holds a region of %d nodes; start with --nodes %d", data, have, have))
 	}
@@ -165,7 +165,7 @@ func (o *Options) config() (*config.File, error) {
 		return nil, err
 	}
 	if (o.AccessKey == "") != (o.SecretKey == "") {
-		return nil, exit.Usage(errors.New("--access-key and --secret-key go together"))
+		return nil, exit.Usage(errors.New("--access-key and --secret-key must be given together"))
 	}
 	if o.AccessKey != "" && !accessKeyPattern.MatchString(o.AccessKey) {
 		return nil, exit.Usage(errors.New("--access-key takes up to 128 letters, digits, dots, dashes and underscores"))
@@ -234,7 +234,7 @@ func (o *Options) start(ctx context.Context, n *node.Node) (env clientenv.Env, l
 		return env, nil, err
 	}
 	if at, ok := l.Addr().(*net.TCPAddr); ok && !at.IP.IsLoopback() && !o.TLS {
-		n.Log().Warn("other machines reach the API, and all that they send and get is readable on the network; add --tls", "address", at.String())
+		n.Log().Warn("the API is reachable from other machines without encryption; add --tls", "address", at.String())
 	}
 	if err := o.serveXKS(ctx, n); err != nil {
 		return env, l, fmt.Errorf("--xks: %w", err)

@@ -27,7 +27,7 @@ func (o *Options) plant(ctx context.Context, n *node.Node) error {
 	if err != nil {
 		return exit.Usage(fmt.Errorf("%s: %w", o.Seed, err))
 	}
-	n.Log().Info("the seed is planted", "file", o.Seed, "new keys", made)
+	n.Log().Info("the seed file is loaded", "file", o.Seed, "new keys", made)
 	return nil
 }
 

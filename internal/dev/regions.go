@@ -81,7 +81,7 @@ func (o *Options) runRegions(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	if o.RegionGiven && o.Region != names[0] {
-		return exit.Usage(errors.New("--region and --regions exclude each other"))
+		return exit.Usage(errors.New("--region and --regions cannot be combined"))
 	}
 	if err := o.shareAcrossRegions(); err != nil {
 		return err

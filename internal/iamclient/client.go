@@ -109,7 +109,7 @@ const maxAnswer = 64 << 20
 func (c *Client) Do(r *http.Request) (*http.Response, error) {
 	resp, err := c.HTTP.Do(r)
 	if errors.As(err, &x509.UnknownAuthorityError{}) {
-		err = fmt.Errorf("%w; AWS_CA_BUNDLE names the file with the authority's certificate, which 'trent operator env' on a node prints", err)
+		err = fmt.Errorf("%w; set AWS_CA_BUNDLE to the CA certificate that 'trent operator env' prints on a node", err)
 	}
 	return resp, err
 }

@@ -71,7 +71,7 @@ func Export(ctx context.Context, c *iamclient.Client, out io.Writer) error {
 	for _, p := range all.Policies {
 		i := slices.IndexFunc(p.Versions, func(v iamclient.PolicyVersion) bool { return v.IsDefault })
 		if i < 0 {
-			return fmt.Errorf("policy %s has no version in force", p.ARN)
+			return fmt.Errorf("policy %s has no default version", p.ARN)
 		}
 		f.Policies = append(f.Policies, filePolicy{p.Name, p.Path, p.Description, json.RawMessage(p.Versions[i].Document)})
 	}

@@ -100,5 +100,6 @@ type NoLogError string
 
 // Error says what to look for.
 func (dir NoLogError) Error() string {
-	return string(dir) + " holds no audit log: its files are called audit-<number>-<time>.jsonl, in the folder that the node's configuration names (audit, dir)"
+	return string(dir) + " holds no audit log: expected files named audit-<number>-<time>.jsonl; " +
+		"see dir in the audit block of the node's configuration"
 }

@@ -126,7 +126,7 @@ func (n *Node) committedHead(st *fsm.State) *fsm.AuditHead {
 func (n *Node) checkAuditEnd(st *fsm.State) {
 	end := n.audit.Status().LastSeq
 	if h := n.committedHead(st); h != nil && h.LastSeq > end {
-		n.log.Error("the audit log was cut off or replaced: it ends before the head that this node has committed; run 'trent audit verify'",
+		n.log.Error("the audit log was truncated or replaced: it ends before the head that this node has committed; run 'trent audit verify'",
 			"lastRecord", end, "committedRecord", h.LastSeq, "segment", h.Segment)
 	}
 }

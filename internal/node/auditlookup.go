@@ -143,7 +143,7 @@ func (n *Node) findOwn(ctx context.Context, f audit.Filter) ([]json.RawMessage, 
 	return found.Records, found.Next, err
 }
 
-var errCursor = errkind.Invalid.New("the cursor does not come from an earlier answer")
+var errCursor = errkind.Invalid.New("the cursor is invalid: use one from an earlier response")
 
 // findRecords finds records in the logs of all nodes, newest first, each once. Its cursor contains those of the nodes.
 func (n *Node) findRecords(ctx context.Context, f audit.Filter) (operator.FoundRecords, error) {

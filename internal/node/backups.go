@@ -84,7 +84,7 @@ func (n *Node) saveSnapshots(ctx context.Context) {
 			unshipped = savedSnapshot{}
 		case ctx.Err() == nil:
 			pause = min(pause, shipAgain)
-			n.log.Error("the command after a snapshot failed: the snapshot is on this machine only",
+			n.log.Error("the backup command failed: the snapshot is on this machine only",
 				"file", unshipped.path, "error", err, "again in", pause)
 			if _, err := os.Stat(unshipped.path); errors.Is(err, fs.ErrNotExist) {
 				unshipped, last = savedSnapshot{}, time.Time{} // somebody has removed it
@@ -210,9 +210,9 @@ func (n *Node) openShipper(nodeID string) func(uint64, *raft.Log) {
 	}
 	gauge("trent_backup_unshipped_age_seconds", "Age of the oldest change that this node has applied and not shipped; 0 if there is none.",
 		func(s continuous.Status) float64 { return s.Unshipped.Seconds() })
-	gauge("trent_backup_covered_timestamp_seconds", "The time before which this node has shipped every change, in seconds since 1970; 0 until it has shipped a segment.",
+	gauge("trent_backup_covered_timestamp_seconds", "Unix time up to which this node has shipped every change; 0 until it has shipped a segment.",
 		func(s continuous.Status) float64 { return float64(s.Covered.Unix()) })
-	gauge("trent_backup_spool_bytes", "Size of the segments that wait to be shipped.",
+	gauge("trent_backup_spool_bytes", "Size of the segments waiting to be shipped.",
 		func(s continuous.Status) float64 { return float64(s.Spooled) })
 	n.metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "trent_backup_gaps_total", Help: "Chains of segments that began with a new snapshot because entries could not be shipped.",

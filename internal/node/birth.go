@@ -99,7 +99,7 @@ func (b *Birth) announce(ctx context.Context, staged string) error {
 	if err := n.service.RecordEvent(ctx, b.Event); err != nil {
 		return err
 	}
-	n.log.Warn("a new cluster has begun", "event", b.Event.Name, "cluster", b.Rein.ClusterID)
+	n.log.Warn("a new cluster has started", "event", b.Event.Name, "cluster", b.Rein.ClusterID)
 	return n.audit.Sync(ctx)
 }
 

@@ -78,7 +78,7 @@ func (c *certificate) issued(handshake bool) (*tls.Certificate, error) {
 		c.loaded = made
 	}
 	if c.loaded == nil {
-		return nil, fmt.Errorf("certificate of the region's authority: %w", err)
+		return nil, fmt.Errorf("certificate from the region's CA: %w", err)
 	}
 	return c.loaded, nil
 }
@@ -165,7 +165,7 @@ func (a *certificates) follow(ctx context.Context, log *slog.Logger) {
 
 // certificateExpiry describes the metric of certificates.
 var certificateExpiry = prometheus.NewDesc("trent_certificate_expiry_timestamp_seconds",
-	"When the certificate of a listener expires, in seconds since 1970.", []string{"listener"}, nil)
+	"Unix time at which a listener's certificate expires.", []string{"listener"}, nil)
 
 // Describe implements prometheus.Collector.
 func (a *certificates) Describe(to chan<- *prometheus.Desc) { to <- certificateExpiry }

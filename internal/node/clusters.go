@@ -19,7 +19,7 @@ const WorkerCommand = "hsm-worker"
 type reachedHSMs struct{ n *Node }
 
 var reachedHSM = prometheus.NewDesc("trent_key_store_hsm_reached",
-	"1 if the node is logged in to an HSM of a custom key store, 0 if the HSM does not answer or refuses the password.", []string{storeLabel, "hsm"}, nil)
+	"1 if the node is logged in to an HSM of a custom key store, 0 if the HSM is unreachable or refuses the password.", []string{storeLabel, "hsm"}, nil)
 
 // Describe implements prometheus.Collector.
 func (c reachedHSMs) Describe(to chan<- *prometheus.Desc) { to <- reachedHSM }

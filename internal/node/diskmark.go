@@ -20,7 +20,7 @@ func (n *Node) recorded(raftDir, id string) (index uint64, by string) {
 	defer cancel()
 	marked, err := n.marks.Last(ctx)
 	if err != nil {
-		n.log.Warn("the HSM does not say how long this node's log was; it would not reveal an older disk", "error", err)
+		n.log.Warn("cannot read this node's log position from the HSM; a rolled-back disk would not be detected", "error", err)
 	}
 	if marked > index {
 		return marked, "the HSM"

@@ -16,7 +16,7 @@ func (n *Node) drain(listeners []*Listener) error {
 	if n.cfg.Cluster != nil {
 		delay = n.cfg.Cluster.Drain
 	}
-	n.log.Info("stopping: /readyz is red, requests are still served", "for", delay)
+	n.log.Info("stopping: /readyz fails, requests are still served", "for", delay)
 	began := time.Now()
 	n.cluster.HandOver()
 	select {
@@ -66,7 +66,7 @@ func (n *Node) drainForRemoval(context.Context, string, []byte) ([]byte, error) 
 		delay = min(n.cfg.Cluster.Drain, maxLeaveDelay)
 	}
 	n.leaving.Add(1)
-	n.log.Info("this node is about to be removed: /readyz is red, requests are still served", "for", delay)
+	n.log.Info("this node is about to be removed: /readyz fails, requests are still served", "for", delay)
 	keepAlive := func(after time.Duration, on bool) {
 		select {
 		case <-time.After(after):

@@ -73,9 +73,9 @@ func (f *policyFile) follow(ctx context.Context, log *slog.Logger) {
 		switch {
 		case err == nil:
 			complained = ""
-			log.Info("the endpoint policy was read again", "file", f.path)
+			log.Info("the endpoint policy was reloaded", "file", f.path)
 		case notify.Changed(&complained, err.Error()):
-			log.Error("the endpoint policy was not replaced: the old one stays in force", "error", err)
+			log.Error("the endpoint policy could not be reloaded; the old one stays in effect", "error", err)
 		}
 	}
 }

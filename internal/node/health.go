@@ -117,7 +117,7 @@ func (n *Node) unready(r *http.Request) ([]string, int) {
 	var reasons []string
 	status := http.StatusServiceUnavailable
 	if n.draining.Load() {
-		reasons = append(reasons, "stopping: the node was told to end")
+		reasons = append(reasons, "stopping: the node is shutting down")
 	} else if n.leaving.Load() > 0 {
 		reasons = append(reasons, "leaving: the node is about to be removed")
 	}

@@ -24,7 +24,7 @@ import (
 // OpenHSM opens the node's module. With create it may make the embedded module's token file.
 func OpenHSM(cfg *config.File, create bool, log *slog.Logger) (hsm.Module, error) {
 	if info, err := os.Stat(cfg.HSM.PINFile); err == nil && info.Mode()&0o004 != 0 {
-		log.Warn("every user of this machine can read the HSM's PIN; run chmod 600 on its file", "file", cfg.HSM.PINFile)
+		log.Warn("the HSM's PIN file is readable by all users; run chmod 600 on it", "file", cfg.HSM.PINFile)
 	}
 	if cfg.HSM.Kind == "pkcs11" {
 		return openToken(cfg, log)

@@ -76,9 +76,9 @@ func (n *Node) watchLimits() {
 		l.audit.SetCapacity(auditCapacity(n.cfg.Audit, &status))
 		if l.memory.Short() != short {
 			if short = !short; short {
-				n.log.Warn("memory is short: the node sheds the load of its heaviest clients. If this lasts, give it more memory", "limit", l.memory.Limit)
+				n.log.Warn("memory is low: the node is shedding load from its heaviest clients. If this persists, give it more memory", "limit", l.memory.Limit)
 			} else {
-				n.log.Info("memory is no longer short")
+				n.log.Info("memory is no longer low")
 			}
 		}
 		l.fitMemory(short, &n.listening)

@@ -141,7 +141,7 @@ func newListenerWith(ln net.Listener, l config.Listener, certs *certificate, h h
 func displacedMetric(r prometheus.Registerer) *prometheus.CounterVec {
 	m := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "trent_connections_displaced_total",
-		Help: "Connections that were closed since their listener had no place for them: idle ones of the address with most of these first.",
+		Help: "Connections closed because their listener had no free slot, starting with idle ones from the address that has most.",
 	}, []string{"listener"})
 	r.MustRegister(m)
 	return m

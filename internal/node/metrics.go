@@ -21,10 +21,10 @@ func newRegistry() *prometheus.Registry {
 // hsmMetrics counts the module's calls by method and class of error.
 func hsmMetrics(r prometheus.Registerer) hsm.Observer {
 	calls := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "trent_hsm_calls_total", Help: "Calls of the HSM by method and class of error (ok for success).",
+		Name: "trent_hsm_calls_total", Help: "HSM calls by method and error class (ok for success).",
 	}, []string{"method", "class"})
 	latency := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "trent_hsm_call_duration_seconds", Help: "Time of calls of the HSM.", Buckets: prometheus.ExponentialBuckets(1e-6, 4, 12),
+		Name: "trent_hsm_call_duration_seconds", Help: "Duration of HSM calls.", Buckets: prometheus.ExponentialBuckets(1e-6, 4, 12),
 	}, []string{"method"})
 	r.MustRegister(calls, latency)
 	// The metrics of successful calls are kept by method: looking them up by labels would cost as much as the cheaper calls.
@@ -57,9 +57,9 @@ func registerNodeMetrics(n *Node) {
 	gauge("trent_audit_red", "1 if the audit log refuses records or is about to.", func() float64 { return bit(n.audit.Status().Level == audit.Red) })
 	gauge("trent_hsm_cached_keys", "Keys loaded in the HSM.", func() float64 { return float64(n.service.CachedKeys()) })
 	gauge("trent_changes_waiting", "Changes that wait for their account's turn at the Raft log.", func() float64 { return float64(n.service.WaitingChanges()) })
-	gauge("trent_pending_confirmations", "Requests that wait for a second operator, of at most 32.", func() float64 { return float64(n.service.CountWaitingActs()) })
+	gauge("trent_pending_confirmations", "Requests awaiting a second operator's confirmation (at most 32).", func() float64 { return float64(n.service.CountWaitingActs()) })
 	if n.cfg.Backup != nil {
-		gauge("trent_snapshot_last_success_timestamp_seconds", "When the last good snapshot that this node saved by itself, and that its command took, was taken, in seconds since 1970; 0 if there is none.",
+		gauge("trent_snapshot_last_success_timestamp_seconds", "Unix time of this node's last scheduled snapshot that was verified and shipped; 0 if there is none.",
 			func() float64 { return float64(n.saved.Load()) })
 	}
 	n.metrics.MustRegister(&n.certificates, reachedHSMs{n}, n.volumes, riskCollector{n})
@@ -84,17 +84,17 @@ func raftMetrics() []raftMetric {
 	}
 	const gauge, counter = prometheus.GaugeValue, prometheus.CounterValue
 	return []raftMetric{
-		metric(gauge, "applied_index", "Index that the state machine has applied.", func(s *cluster.Status) float64 { return float64(s.AppliedIndex) }),
-		metric(gauge, "commit_index", "Index that is committed, as this node knows it.", func(s *cluster.Status) float64 { return float64(s.CommitIndex) }),
-		metric(gauge, "snapshot_index", "Index at which the newest snapshot ends.", func(s *cluster.Status) float64 { return float64(s.SnapshotIndex) }),
+		metric(gauge, "applied_index", "Raft index applied to the state machine.", func(s *cluster.Status) float64 { return float64(s.AppliedIndex) }),
+		metric(gauge, "commit_index", "Raft commit index known to this node.", func(s *cluster.Status) float64 { return float64(s.CommitIndex) }),
+		metric(gauge, "snapshot_index", "Last Raft index in the newest snapshot.", func(s *cluster.Status) float64 { return float64(s.SnapshotIndex) }),
 		metric(gauge, "term", "Current Raft term.", func(s *cluster.Status) float64 { return float64(s.Term) }),
 		metric(gauge, "is_leader", "1 if this node leads its region.", func(s *cluster.Status) float64 { return bit(s.Leading) }),
-		metric(gauge, "unreachable_voters", "Voters that did not answer when this node asked them last.", func(s *cluster.Status) float64 { return float64(s.Unreachable) }),
+		metric(gauge, "unreachable_voters", "Voters that were unreachable at this node's last check.", func(s *cluster.Status) float64 { return float64(s.Unreachable) }),
 		metric(counter, "snapshots_damaged_total", "Times that the newest Raft snapshot was found damaged.", func(s *cluster.Status) float64 { return float64(s.SnapshotsDamaged) }),
-		metric(gauge, "log_size_bytes", "Size of the log's file.", func(s *cluster.Status) float64 { return float64(s.LogBytes) }),
-		metric(counter, "log_writes_total", "Writes of the log; each is synced twice.", func(s *cluster.Status) float64 { return float64(s.Writes) }),
-		metric(counter, "log_entries_total", "Entries written to the log.", func(s *cluster.Status) float64 { return float64(s.Entries) }),
-		metric(counter, "log_bytes_total", "Data in the entries written to the log.", func(s *cluster.Status) float64 { return float64(s.EntryBytes) }),
+		metric(gauge, "log_size_bytes", "Size of the Raft log file.", func(s *cluster.Status) float64 { return float64(s.LogBytes) }),
+		metric(counter, "log_writes_total", "Writes to the Raft log; each is synced twice.", func(s *cluster.Status) float64 { return float64(s.Writes) }),
+		metric(counter, "log_entries_total", "Entries written to the Raft log.", func(s *cluster.Status) float64 { return float64(s.Entries) }),
+		metric(counter, "log_bytes_total", "Bytes in the entries written to the Raft log.", func(s *cluster.Status) float64 { return float64(s.EntryBytes) }),
 		metric(counter, "read_rounds_total", "Read rounds that succeeded.", func(s *cluster.Status) float64 { return float64(s.Rounds) }),
 		metric(counter, "read_rounds_failed_total", "Read rounds that failed.", func(s *cluster.Status) float64 { return float64(s.RoundsFailed) }),
 	}

@@ -249,7 +249,7 @@ func nodeID(cfg *config.File) (string, error) {
 	if known, err := cluster.ReadIdentity(filepath.Join(cfg.DataDir, "raft")); err == nil {
 		id = known.NodeID // the file was lost; the log knows who this is
 	} else if end, err := audit.End(cfg.Audit.Dir); err == nil && end != (audit.Position{}) {
-		return "", exit.Held(fmt.Errorf("%s holds the audit log of an earlier node, and %s holds no node: move the log to your archive, so that the new node can begin its own",
+		return "", exit.Held(fmt.Errorf("%s holds the audit log of an earlier node, and %s holds no node: move the log to your archive, so that the new node can start its own",
 			cfg.Audit.Dir, cfg.DataDir))
 	}
 	return id, durable.WriteFile(path, []byte(id+"\n"))

@@ -91,10 +91,10 @@ const RemovedHSM = "Its HSM still holds the domain key: destroy the key there on
 // dismiss records that this node does not belong to the region, as another node of the region says: it was removed, or runs elsewhere.
 func (n *Node) dismiss(reason error) {
 	if errors.Is(reason, cluster.ErrCopy) {
-		n.leave(exit.Held(fmt.Errorf("%w. The data directory is %s; a node moves to another machine with its directory, and the old one must not run on", reason, n.cfg.DataDir)))
+		n.leave(exit.Held(fmt.Errorf("%w. The data directory is %s; a node moves to another machine with its directory, and must then stay stopped on the old one", reason, n.cfg.DataDir)))
 		return
 	}
-	n.leave(exit.Held(fmt.Errorf("this node was removed from the region for good: to come back, move %s aside, keep it, "+
+	n.leave(exit.Held(fmt.Errorf("this node was removed from the region permanently: to rejoin, move %s aside, keep it, "+
 		"and join as a new node with 'trent operator join'. %s (%w)", n.cfg.DataDir, RemovedHSM, reason)))
 }
 

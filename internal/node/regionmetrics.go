@@ -20,16 +20,18 @@ var (
 	regionsDesc = struct {
 		contact, reachable, members, lag, missing, untaken, untakenAge, pending, unforgotten, staleness *prometheus.Desc
 	}{
-		prometheus.NewDesc("trent_federation_last_contact_timestamp_seconds", "When this node last received anything proven to come from the region, by its own clock; 0 if never.", peerLabel, nil),
-		prometheus.NewDesc("trent_federation_reachable", "1 if the region was heard recently.", peerLabel, nil),
-		prometheus.NewDesc("trent_federation_members", "Nodes of the region that are alive in the pool; this region itself is included.", peerLabel, nil),
-		prometheus.NewDesc("trent_federation_sync_lag_seconds", "Upper bound on the age of the oldest change of the region that this one has not taken over. It grows while the region does not answer. Only on the leader.", peerLabel, nil),
-		prometheus.NewDesc("trent_federation_missing_changes", "Changed keys that the region has announced and that this one has not taken over yet. Only on the leader.", peerLabel, nil),
-		prometheus.NewDesc("trent_federation_untaken_changes", "Keys changed here that the region has not taken over. Only on the leader.", peerLabel, nil),
-		prometheus.NewDesc("trent_federation_untaken_age_seconds", "Age of the oldest change made here that the region has not taken over, at most the time since the node began to lead; 0 if there is none. Only on the leader.", peerLabel, nil),
-		prometheus.NewDesc("trent_federation_pending_changes", "Multi-Region keys shared with the region that have a change waiting for another region, counted up to 100,000. Only on the leader.", peerLabel, nil),
+		prometheus.NewDesc("trent_federation_last_contact_timestamp_seconds", "Unix time of the last authenticated message from the peer region; 0 if never.", peerLabel, nil),
+		prometheus.NewDesc("trent_federation_reachable", "1 if the peer region was reachable recently.", peerLabel, nil),
+		prometheus.NewDesc("trent_federation_members", "Live nodes of each region, including this one.", peerLabel, nil),
+		prometheus.NewDesc("trent_federation_sync_lag_seconds", "Upper bound on the age of the peer region's oldest change not yet applied here. "+
+			"It grows while the peer is unreachable. Leader only.", peerLabel, nil),
+		prometheus.NewDesc("trent_federation_missing_changes", "Changed keys that the peer region has announced and that are not yet synced here. Leader only.", peerLabel, nil),
+		prometheus.NewDesc("trent_federation_untaken_changes", "Keys changed here that the peer region has not synced yet. Leader only.", peerLabel, nil),
+		prometheus.NewDesc("trent_federation_untaken_age_seconds", "Age of the oldest local change that the peer region has not synced, "+
+			"capped at the time since this node became leader; 0 if there is none. Leader only.", peerLabel, nil),
+		prometheus.NewDesc("trent_federation_pending_changes", "Multi-Region keys shared with the region that have a change waiting for another region, counted up to 100,000. Leader only.", peerLabel, nil),
 		prometheus.NewDesc("trent_federation_unforgotten", "For a region that was forgotten in some region: 1 for each region that still has to forget it, as far as this one knows, which may be this region itself; 0, without a name, once all have forgotten it.", []string{"peer", "in"}, nil),
-		prometheus.NewDesc("trent_identity_staleness_seconds", "For how long this region's identities may have differed from those of their home; 0 in a home.", nil, nil),
+		prometheus.NewDesc("trent_identity_staleness_seconds", "Time since this region's identities were last in sync with their home; 0 in the home region.", nil, nil),
 	}
 )
 
@@ -44,14 +46,15 @@ func (c *regionCollector) Describe(to chan<- *prometheus.Desc) {
 // syncMetrics measures how long changes of other regions take to arrive, and how many bytes are transferred for that.
 func syncMetrics(r prometheus.Registerer) (tookOver func(peer string, delay time.Duration), carried func(peer string, sent, received int)) {
 	delays := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "trent_federation_sync_delay_seconds", Help: "Time from a change in the region until this one took it over, for the oldest change of each part. Only on the leader.",
+		Name: "trent_federation_sync_delay_seconds", Help: "Delay between a change in the peer region and its arrival here, " +
+			"for the oldest change of each batch. Leader only.",
 		Buckets: prometheus.ExponentialBuckets(0.004, 2.5, 14),
 	}, peerLabel)
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "trent_federation_sync_requests_total", Help: "Requests to the region that were answered, between leaders.",
+		Name: "trent_federation_sync_requests_total", Help: "Answered requests from this region's leader to the peer region's.",
 	}, peerLabel)
 	bytes := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "trent_federation_sync_bytes_total", Help: "Bytes of these requests (sent) and of their answers (received).",
+		Name: "trent_federation_sync_bytes_total", Help: "Bytes of requests to the peer region (sent) and of its responses (received).",
 	}, []string{"peer", "direction"})
 	r.MustRegister(delays, requests, bytes)
 	tookOver = func(peer string, delay time.Duration) { delays.WithLabelValues(peer).Observe(delay.Seconds()) }

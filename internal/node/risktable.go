@@ -18,7 +18,7 @@ var riskTable = []risk{
 	{"no_recovery_key", ofRegion, (*Node).noRecoveryKey,
 		"Create and register one ('trent operator recovery-key --help'), keep it offline, then save a new snapshot."},
 	{"seal_fails", ofNode, (*Node).sealFails,
-		"Do not restart it. 'trent operator nodes' has the cause; 'trent operator seal change' seals the token anew."},
+		"Do not restart it. 'trent operator nodes' has the cause; 'trent operator seal change' reseals the token."},
 	{"no_recent_backup", ofAllNodes, (*Node).noRecentBackup,
 		"Give at least one node a backup block. If one has it, its log says why saving fails."},
 	{"backup_not_shipped", ofAllNodes, (*Node).backupNotShipped,
@@ -54,7 +54,7 @@ func (n *Node) noRecoveryKey() string {
 	for range n.cluster.State().RecoveryKeys() {
 		return ""
 	}
-	return "No recovery key is registered: if the nodes' HSMs are lost, no snapshot opens."
+	return "No recovery key is registered: if the nodes' HSMs are lost, no snapshot can be decrypted."
 }
 
 func (n *Node) noRecentBackup() string {
@@ -72,7 +72,7 @@ func (n *Node) backupNotShipped() string {
 	return "No node ships its backups off its machine."
 }
 
-func (n *Node) deadVoters() string { return listOf("Voters that do not answer", n.peerRisks().dead) }
+func (n *Node) deadVoters() string { return listOf("Unreachable voters", n.peerRisks().dead) }
 
 func (n *Node) tooFewVoters() string {
 	if voters := n.cluster.Status().Voters; voters < 3 {
@@ -83,7 +83,7 @@ func (n *Node) tooFewVoters() string {
 
 func (n *Node) evenVoters() string {
 	if voters := n.cluster.Status().Voters; voters > 0 && voters%2 == 0 {
-		return fmt.Sprintf("%d voters survive no more failures than %d.", voters, voters-1)
+		return fmt.Sprintf("%d voters tolerate no more failures than %d.", voters, voters-1)
 	}
 	return ""
 }
@@ -118,7 +118,7 @@ func (n *Node) openRoutes() string {
 			hosts = append(hosts, r.Host)
 		}
 	}
-	return listOf("Routes that any account can use, and take from their owner", hosts)
+	return listOf("Routes that any account can use, locking out their owner", hosts)
 }
 
 func (n *Node) expiringCertificates() string {

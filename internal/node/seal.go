@@ -67,7 +67,7 @@ func adviseOnSeal(err error) error {
 		return exit.Held(fmt.Errorf("%w. Put the old setting back, or move the token to the new one with 'trent operator seal change' "+
 			"(a stopped node needs --old-pin-file or --old-config)", err))
 	case errors.Is(err, seal.ErrLost):
-		return exit.Held(fmt.Errorf("%w. Keep the data directory. If the node still runs, 'trent operator seal change' seals it anew; "+
+		return exit.Held(fmt.Errorf("%w. Keep the data directory. If the node still runs, 'trent operator seal change' reseals it; "+
 			"otherwise bring the seal back, or use 'trent operator seal recover' with the recovery key", err))
 	}
 	return err

@@ -80,7 +80,7 @@ func (n *Node) OpenListener(l *config.Listener) (*Listener, error) {
 // awaitReady waits until the node is ready. A node of several waits as long as it takes: the others may be down, and it is needed when they
 // come back.
 func (n *Node) awaitReady(ctx context.Context) error {
-	n.waitsFor(errors.New("the node has just been started"))
+	n.waitsFor(errors.New("the node has just started"))
 	if n.wire == nil {
 		ctx, cancel := context.WithTimeout(ctx, StartTimeout)
 		defer cancel()

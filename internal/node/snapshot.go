@@ -36,7 +36,7 @@ func (n backend) Snapshot(ctx context.Context) (operator.Stream, error) {
 		defer cancel()
 		w.Header().Set("Content-Type", "application/octet-stream")
 		if _, err := n.service.Backup(ctx, w, Version); err != nil {
-			n.log.Warn("a snapshot was sent only in part", "error", err)
+			n.log.Warn("a snapshot was sent incompletely", "error", err)
 			panic(http.ErrAbortHandler)
 		}
 	}, nil
@@ -68,7 +68,7 @@ func SnapshotWarning(h *backup.Header, nodes int) string {
 	}
 	only := "the HSMs of the region's nodes can. If they are lost"
 	if nodes == 1 {
-		only = "the HSM of the region's one node can. The embedded HSM is in the data directory, and a SoftHSM2 token on the node's disk too. If it is lost"
+		only = "the HSM of the region's only node can. The embedded HSM is in the data directory, and a SoftHSM2 token on the node's disk too. If it is lost"
 	}
 	return "no recovery key opens this snapshot: only " + only + ", so is every key, wherever the snapshot is kept. " +
 		"Register a recovery key ('trent operator recovery-key --help'), then save a new snapshot"

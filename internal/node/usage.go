@@ -30,7 +30,7 @@ func (n *Node) serveUsage() {
 		}
 		report, err := n.usage.Report(q)
 		if err != nil {
-			n.log.Warn("the usage counts cannot be read; delete usage.db while the node is stopped to begin anew", "error", err)
+			n.log.Warn("the usage counts cannot be read; delete usage.db while the node is stopped to reset them", "error", err)
 			return nil, err
 		}
 		return json.Marshal(report)

@@ -59,7 +59,7 @@ func (b *Backend) awaitSecondOperator(ctx context.Context, o *Operation, r *http
 		return err
 	}
 	if len(body) > maxWaiting {
-		return fmt.Errorf("the request has %d bytes; at most %d can wait for a second operator", len(body), maxWaiting)
+		return fmt.Errorf("the request has %d bytes; at most %d can be held for a second operator", len(body), maxWaiting)
 	}
 	return b.Service.HoldAct(ctx, st, o.Action, r.Method, r.URL.RequestURI(), bytes.Clone(body))
 }
@@ -85,7 +85,7 @@ func confirm(ctx context.Context, b *Backend, in ByID) (json.RawMessage, error) 
 		return nil, err
 	}
 	if err := b.Service.EndAct(context.WithoutCancel(ctx), in.ID, "CompleteAct"); err != nil {
-		b.Log.Error("an act was carried out but still waits for a second operator; withdraw it", "act", in.ID, "error", err)
+		b.Log.Error("an operation ran but is still listed as awaiting confirmation; withdraw it", "act", in.ID, "error", err)
 	}
 	return json.Marshal(out)
 }

@@ -70,10 +70,10 @@ func NewLimits(cfg LimitsConfig) *Limits {
 		anonymous: fair.NewBytes(min(maxResponses, memory/16) / 4),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "trent_limit_refused_total",
-			Help: "Requests refused because their account, or without one their address, had its share of a resource.",
+			Help: "Requests refused because their account (or address, if anonymous) had used up its share of a resource.",
 		}, []string{"resource", "account"}),
 		worked: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "trent_expensive_seconds_total", Help: "Time that expensive work has held a processor, by account.",
+			Name: "trent_expensive_seconds_total", Help: "Processor time spent on expensive operations, by account.",
 		}, []string{"account"}),
 		delayed: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "trent_delayed_seconds_total", Help: "Time that responses were held back while the processors were saturated, by account.",
@@ -131,7 +131,7 @@ func (l *Limits) Register(r prometheus.Registerer) {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value()) })
 	}
 	r.MustRegister(l.refused, l.worked, l.delayed,
-		gauge("trent_expensive_waiting", "Requests that wait for a turn at expensive work.",
+		gauge("trent_expensive_waiting", "Requests queued for expensive operations.",
 			func() int64 { return int64(l.queue.Waiting()) }),
 		gauge("trent_request_body_bytes", "Memory of large request bodies.", l.bodies.Taken),
 		gauge("trent_response_unsent_bytes", "Memory of large responses that clients have yet to read.",

@@ -36,14 +36,14 @@ func NewMetrics(operations ...string) *Metrics {
 			Name: "trent_requests_total", Help: "Calls by operation and error name (OK for success).",
 		}, []string{"operation", "code"}),
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "trent_request_duration_seconds", Help: "Time from the request's headers to its answer.",
+			Name: "trent_request_duration_seconds", Help: "Time from receiving a request's headers to its response.",
 			Buckets: prometheus.ExponentialBuckets(50e-6, 2, 18),
 		}, []string{"operation"}),
 		crowded: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "trent_inflight_refused_total", Help: "Requests answered 503 because their account had its part of the requests in flight.",
+			Name: "trent_inflight_refused_total", Help: "Requests answered with 503 because their account had too many requests in flight.",
 		}, []string{"account"}),
 		doomed: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "trent_kms_pending_deletion_uses_total", Help: "Calls that were refused since their key is pending deletion, by the account of the caller.",
+			Name: "trent_kms_pending_deletion_uses_total", Help: "Calls refused because their key is pending deletion, by the caller's account.",
 		}, []string{"account"}),
 		success: make(map[string]successMetrics), heaviest: newHeaviest(),
 	}

@@ -88,7 +88,7 @@ var (
 	ErrBusy     = errors.New("too many requests in flight")
 	ErrCrowded  = errors.New("too many requests of this account in flight")
 	ErrNoState  = errors.New("the state cannot be read")
-	ErrNoRecord = errors.New("the audit log takes no record")
+	ErrNoRecord = errors.New("the audit log cannot be written")
 )
 
 // Outcome is how a request ended, in its protocol's words.

@@ -97,7 +97,7 @@ func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64, earli
 		}
 	}
 	if len(dirs) == 0 {
-		t.Gaps = []string{"no audit trail was given"}
+		t.Gaps = []string{"no audit log was given"}
 		return t, nil
 	}
 	seen := map[string]bool{}
@@ -112,7 +112,7 @@ func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64, earli
 			t.Gaps = append(t.Gaps, node.NoLogError(dir).Error())
 		}
 		if !report.OK() {
-			t.Gaps = append(t.Gaps, fmt.Sprintf("the audit log in %s was changed, cut off or damaged: see 'trent audit verify'", dir))
+			t.Gaps = append(t.Gaps, fmt.Sprintf("the audit log in %s was modified, truncated or corrupted: see 'trent audit verify'", dir))
 		}
 		records, back, err := t.recordsSince(ctx, dir, snapshotIndex)
 		if err != nil {
@@ -128,7 +128,7 @@ func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64, earli
 		}
 	}
 	if !reaches {
-		t.Gaps = append(t.Gaps, "none of the given audit logs reaches back to the snapshot: what happened in between is unknown")
+		t.Gaps = append(t.Gaps, "none of the given audit logs reaches back to the snapshot: the changes in between are unknown")
 	}
 	slices.SortStableFunc(all, func(a, b record) int { return cmp.Compare(a.index, b.index) })
 	for i := range all {

@@ -21,7 +21,7 @@ func checkKeys(ctx context.Context, log *slog.Logger, module hsm.Module, st *fsm
 	}
 	if len(keys) > 0 && !accept {
 		return exit.Held(fmt.Errorf("this HSM cannot use these keys of the snapshot:%s\nRestore into an HSM that can, or give --accept-unusable-keys: "+
-			"the keys then stay in the state, and work on a node with such an HSM", region.ListUnusable(keys, len(keys))))
+			"the keys are then kept, and work on a node whose HSM supports them", region.ListUnusable(keys, len(keys))))
 	}
 	partly, err := region.PartlyUsableKeys(module.Capabilities(), st)
 	for _, k := range append(keys, partly...) {

@@ -77,7 +77,7 @@ func Quorum(ctx context.Context, cfg *config.File, dryRun, yes, newCA bool) (*Qu
 		if len(r.Left) > 0 {
 			others = "these nodes must never run again: " + strings.Join(r.Left, ", ")
 		}
-		return nil, exit.Held(fmt.Errorf("a new cluster begins with what node %s has (term %d, last index %d), and %s. Confirm with --yes",
+		return nil, exit.Held(fmt.Errorf("a new cluster will start from the data of node %s (term %d, last index %d), and %s. Confirm with --yes",
 			r.NodeID, r.Term, r.LastIndex, others))
 
 	}
@@ -86,7 +86,7 @@ func Quorum(ctx context.Context, cfg *config.File, dryRun, yes, newCA bool) (*Qu
 		{Name: "newCA", Value: fmt.Sprint(newCA)},
 	}}}
 	if err := b.Run(ctx); err != nil {
-		return nil, fmt.Errorf("recover: %w (what was there before is untouched)", err)
+		return nil, fmt.Errorf("recover: %w (the previous state is untouched)", err)
 	}
 	r.ClusterID, r.Kept, r.Reissued = b.Rein.ClusterID, b.Kept, Reissued(cfg, st, newCA)
 	return r, nil

@@ -103,7 +103,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 		return nil, err
 	}
 	if exists && !r.Replace {
-		return nil, exit.Held(fmt.Errorf("%s holds a node already; --replace puts the snapshot in its place and keeps what is there", cfg.DataDir))
+		return nil, exit.Held(fmt.Errorf("%s already holds a node; --replace restores the snapshot there and keeps a copy of the old state", cfg.DataDir))
 	}
 	keys, err := r.RecoveryKeys()
 	if err != nil {
@@ -134,14 +134,14 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 		return report, nil
 	}
 	if len(report.Gaps) > 0 && !r.AcceptRevival {
-		return report, exit.Held(fmt.Errorf("keys that were deleted and rights that were revoked since the snapshot could come back: %s. Give a complete --audit-log, or accept that with --accept-restoring-deleted-keys", strings.Join(report.Gaps, "; ")))
+		return report, exit.Held(fmt.Errorf("keys deleted and permissions revoked since the snapshot could come back: %s. Pass every node's complete log with --audit-log, or accept the risk with --accept-restoring-deleted-keys", strings.Join(report.Gaps, "; ")))
 	}
 	// Stopping before the rule was turned on does not get around it.
 	waits := len(report.Gaps)+len(report.Returned) > 0 && (from.State.ConfirmationsRequired() || from.Latest.ConfirmationsRequired())
 	digest := report.confirmed()
 	if waits && r.Confirmation == "" {
-		return nil, exit.Held(fmt.Errorf("the region wants a second operator for what cannot be undone: have one run 'trent operator confirmations restore %s', "+
-			"and give what it prints as --confirmation", digest))
+		return nil, exit.Held(fmt.Errorf("this restore needs a second operator's confirmation: have one run 'trent operator confirmations restore %s', "+
+			"and pass the code it prints as --confirmation", digest))
 	}
 	ev := region.OperatorEvent{Name: "RestoreSnapshot", Details: []region.Note{
 		{Name: "snapshotIndex", Value: fmt.Sprint(report.Snapshot.Index)}, {Name: "snapshotTime", Value: report.Snapshot.RegionTime.Format(time.RFC3339)},
@@ -170,7 +170,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	}
 	r.step("Writing the new state")
 	if err := b.Run(ctx); err != nil {
-		return nil, fmt.Errorf("restore: %w (what was there before is untouched)", err)
+		return nil, fmt.Errorf("restore: %w (the previous state is untouched)", err)
 	}
 	report.ClusterID, report.NodeID, report.Kept, report.Reissued = b.Rein.ClusterID, string(b.Rein.Server.ID), b.Kept, Reissued(cfg, from.State, r.NewCA)
 	return report, nil
@@ -237,7 +237,7 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 	h, st, err := node.ReadSnapshot(r.File, func(f *backup.File) ([]byte, error) {
 		h := &f.Header
 		if h.Region != cfg.Region || h.Partition != cfg.Partition {
-			return nil, exit.Usage(fmt.Errorf("the snapshot is of region %s of partition %s, the configuration says %s of %s: keys would have other ARNs",
+			return nil, exit.Usage(fmt.Errorf("the snapshot is from region %s of partition %s, but the configuration says %s of %s: keys would have other ARNs",
 				h.Region, h.Partition, cfg.Region, cfg.Partition))
 		}
 		i := slices.IndexFunc(h.DomainKeys, func(d backup.DomainKey) bool { return d.Version == h.SealedUnder })
@@ -281,13 +281,13 @@ func (r *Options) judge(ctx context.Context, report *Report, from *continuous.Re
 	st := from.State
 	t, err := readHistory(ctx, r.AuditLogs, from.Latest.Index(), from.Later...)
 	if err != nil {
-		return nil, fmt.Errorf("audit trail: %w", err)
+		return nil, fmt.Errorf("audit log: %w", err)
 	}
 	if len(t.Gaps) == 0 && t.Newest < from.LastRecord {
 		t.Gaps = append(t.Gaps, "the audit logs end before the segments do")
 	}
 	if len(t.Gaps) > 0 && report.Replay != nil {
-		t.Gaps = slices.Insert(t.Gaps, 0, "what happened is unknown after "+report.Replay.Covered.Format(time.RFC3339))
+		t.Gaps = slices.Insert(t.Gaps, 0, "changes are unknown after "+report.Replay.Covered.Format(time.RFC3339))
 	}
 	report.Reapply, report.Lost, report.Gaps = t.Revoked, t.Lost, t.Gaps
 	report.Complete, report.LogsEnd = len(t.Gaps) == 0, t.End
@@ -332,7 +332,7 @@ func (t *history) spare(st *fsm.State, names []string) (ids []string, err error)
 		t.Materials = slices.DeleteFunc(t.Materials, func(m fsm.MaterialRef) bool { return named(m.Key) })
 		switch {
 		case k == nil:
-			return nil, fmt.Errorf("--restore-deleted-key %s: that is not a key that the restored state has and that was deleted since; --dry-run lists those", id)
+			return nil, fmt.Errorf("--restore-deleted-key %s: not a key of the restored state that was deleted since; --dry-run lists those", id)
 		case k.Ending():
 			return nil, fmt.Errorf("--restore-deleted-key %s: its deletion is scheduled in the restored state, so it would be deleted again; "+
 				"go back to before its ScheduleKeyDeletion", id)

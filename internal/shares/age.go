@@ -53,7 +53,7 @@ func readAll(r io.Reader) ([]byte, error) {
 		}
 	}
 	clear(b)
-	return nil, fmt.Errorf("it is longer than %d KiB, and so no share or key", maxFile>>10)
+	return nil, fmt.Errorf("it is longer than %d KiB, so it is not a share or key", maxFile>>10)
 }
 
 func encrypt(s *Share, to []age.Recipient) ([]byte, error) {

@@ -167,7 +167,7 @@ func TestCeremonyWithAge(t *testing.T) {
 	_, err = open(write(t, annFile[:len(annFile)/2]), "", ann)
 	wantErr(t, "Open(half a share)", err, ErrWrong, "damaged")
 	_, err = open(filepath.Join(out, RecordFile), "")
-	wantErr(t, "Open(the record)", err, ErrWrong, "no share")
+	wantErr(t, "Open(the record)", err, ErrWrong, "not a share")
 	_, err = open(share(0), "", bob+".pub")
 	wantErr(t, "Open(a public key as identity)", err, nil, "neither")
 }

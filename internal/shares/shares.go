@@ -147,9 +147,9 @@ func parse(text []byte) (*Share, error) {
 	err := json.Unmarshal(text, s)
 	switch {
 	case err != nil || !strings.HasPrefix(s.Format, "trent-recovery-share/"):
-		err = fmt.Errorf("%w: it is no share of a recovery key, or it is damaged", ErrWrong)
+		err = fmt.Errorf("%w: it is not a share of a recovery key, or it is damaged", ErrWrong)
 	case s.Format != format:
-		err = errors.New("a later version of Trent has made this share: use that one")
+		err = errors.New("a later version of Trent created this share: use that version")
 	default:
 		err = s.verify()
 	}

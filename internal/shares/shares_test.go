@@ -97,7 +97,7 @@ func TestWrongShares(t *testing.T) {
 		"key file":          {func(s *Share) { s.Set.KeyFile += " " }, "damaged"},
 		"public key":        {func(s *Share) { s.Set.Public[100] ^= 1 }, "damaged"},
 		"commitment":        {func(s *Share) { s.Set.Commitments[1] = s.Set.Commitments[0] }, "damaged"},
-		"format":            {func(s *Share) { s.Format = "" }, "no share"},
+		"format":            {func(s *Share) { s.Format = "" }, "not a share"},
 		"value and check":   {func(s *Share) { s.Value[0] ^= 1; s.Check = s.checkValue() }, "altered"},
 		"number and check":  {func(s *Share) { s.Number = 2; s.Check = s.checkValue() }, "altered"},
 		"no such number":    {func(s *Share) { s.Number = 0; s.Check = s.checkValue() }, "damaged"},

@@ -100,7 +100,7 @@ func guarded(f func() error) (err error) {
 
 // replace begins a new file in place of a damaged one.
 func (s *Store) replace(cause error) error {
-	s.cfg.Logger.Warn("the usage counts cannot be read and begin anew", "file", s.cfg.Path, "error", cause)
+	s.cfg.Logger.Warn("the usage counts cannot be read and are reset", "file", s.cfg.Path, "error", cause)
 	if s.db != nil {
 		_ = s.db.Close()
 	}

@@ -161,8 +161,8 @@ func TestWho(t *testing.T) {
 		"issuer.example\n  can get access by sts:AssumeRoleWithWebIdentity on IAM:role/reader: yes",
 		"IAM:role/reader\n  Decrypt: yes", "can give access by kms:PutKeyPolicy: yes", "Note: No session policy", "!Warning"))
 	l.run(0, who+" --principal FAY", "Decrypt: no: none of fay's IAM policies allows this", "!user/ann")
-	l.run(1, who+" --principal nobody", "is no user or role")
-	l.run(2, "access who alias/orders --action kms:Decrpyt", "is no action on a key")
+	l.run(1, who+" --principal nobody", "is not a user or role")
+	l.run(2, "access who alias/orders --action kms:Decrpyt", "is not an action on a key")
 	l.run(0, "access who alias/orders --principal root --action secrets:GetSecretValue", "GetSecretValue: no: neither the key policy")
 
 	// Pages of one principal give what one page gives.

@@ -174,7 +174,7 @@ func TestSoleNodeFollowsTheAdvice(t *testing.T) {
 	}
 	file, conf := filepath.Join(t.TempDir(), "s"), filepath.Join(t.TempDir(), "node.hcl")
 	out, err := s.Trent("", "", "operator", "snapshot", "save", file, "--socket", s.File.AdminSocket)
-	if want := "WARNING: no recovery key opens this snapshot: only the HSM of the region's one node"; err != nil || !strings.Contains(out, want) {
+	if want := "WARNING: no recovery key opens this snapshot: only the HSM of the region's only node"; err != nil || !strings.Contains(out, want) {
 		t.Errorf("snapshot save = %q, %v, want %q", out, err, want)
 	}
 	s.Stop()

@@ -90,7 +90,7 @@ func TestUntilUndoesAMistake(t *testing.T) {
 	back := func(to time.Time, key string, more ...string) []string {
 		return append([]string{"--until", to.Format(time.RFC3339Nano), "--audit-log", f.Audit.Dir, "--restore-deleted-key", key}, more...)
 	}
-	_ = refused(exit.CodeUsage, "not a key that", back(until, keys[2])...)
+	_ = refused(exit.CodeUsage, "not a key of the restored state", back(until, keys[2])...)
 	_ = refused(exit.CodeUsage, "it would be deleted again", back(scheduled, keys[0])...)
 	code := func(key string) string {
 		digest := regexp.MustCompile(`[0-9a-f]{64}`).FindString(refused(exit.CodeHeld, "second operator", back(until, key)...).Error())
