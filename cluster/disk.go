@@ -77,10 +77,10 @@ func (v *volume) held() uint64 {
 
 func (v *volume) drop() {
 	if err := os.Remove(v.path()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		v.log.Error("cluster: cannot give up the ballast file", "error", err)
+		v.log.Error("cluster: cannot release the ballast file", "error", err)
 		return
 	}
-	v.log.Warn("cluster: gave up the ballast file, so that the log can still be written", "bytes", v.ballast)
+	v.log.Warn("cluster: released the ballast file, so that the log can still be written", "bytes", v.ballast)
 }
 
 func (v *volume) fill() {

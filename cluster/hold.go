@@ -76,7 +76,7 @@ func (n *Node) Hold(ctx context.Context, keys ...string) (g Gate, release func()
 		return g, nil, ctx.Err()
 	}
 	if err != nil {
-		n.cfg.Logger.Debug("cluster: keys are not held for a write that was refused twice", "error", err)
+		n.cfg.Logger.Debug("cluster: keys are not locked for a write that was refused twice", "error", err)
 		return g, func() {}, nil
 	}
 	g.Hold = id
@@ -119,7 +119,7 @@ func (n *Node) release(leader raft.Server, id HoldID) {
 		ctx, cancel := context.WithTimeout(n.alive, releaseTimeout)
 		defer cancel()
 		if err := n.cfg.Forwarder.Hold(ctx, leader, id, nil); err != nil {
-			n.cfg.Logger.Debug("cluster: a hold could not be ended, it will expire", "error", err)
+			n.cfg.Logger.Debug("cluster: a key lock could not be released; it will expire", "error", err)
 		}
 	})
 }
@@ -130,7 +130,7 @@ func (n *Node) HoldHere(ctx context.Context, id HoldID, keys []string) error {
 		return ErrNotLeader
 	}
 	if id == (HoldID{}) || len(keys) == 0 {
-		return fmt.Errorf("%w (a hold without id or keys)", ErrCanceled)
+		return fmt.Errorf("%w (a lock without id or keys)", ErrCanceled)
 	}
 	return n.gates.hold(ctx, id, keys)
 }
@@ -159,7 +159,7 @@ func (g *gates) hold(ctx context.Context, id HoldID, keys []string) error {
 	defer g.mu.Unlock()
 	if g.holds[id] != nil {
 		g.give(exclusive, h.at)
-		return fmt.Errorf("%w (the hold exists)", ErrCanceled)
+		return fmt.Errorf("%w (the lock exists)", ErrCanceled)
 	}
 	g.holds[id] = h
 	h.expiry = time.AfterFunc(maxHold, func() { g.release(id) })

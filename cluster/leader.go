@@ -91,7 +91,7 @@ func (n *Node) openTerm(ctx context.Context) (term uint64, ok bool) {
 			return term, true
 		}
 		if ctx.Err() == nil {
-			n.cfg.Logger.Debug("cluster: the term could not be opened yet", "term", term, "error", err)
+			n.cfg.Logger.Debug("cluster: the new leader could not commit its first entry yet", "term", term, "error", err)
 			pause(ctx, nil)
 		}
 	}
@@ -109,7 +109,7 @@ func (n *Node) WhileLeader(name string, work func(ctx context.Context, term uint
 			changed := n.leadChanged.Wait()
 			if l := n.lead.Load(); l != nil && l != last {
 				last = l
-				n.cfg.Logger.Debug("cluster: leader work starts", "work", name, "term", l.term)
+				n.cfg.Logger.Debug("cluster: starting leader tasks", "work", name, "term", l.term)
 				work(l.ctx, l.term)
 				continue
 			}
@@ -242,7 +242,7 @@ func (n *Node) upkeep() {
 		}
 		n.noteLeader()
 		if err := n.witnesses.save(false); err != nil {
-			n.cfg.Logger.Warn("cluster: this node's record of the other nodes' logs could not be saved", "error", err)
+			n.cfg.Logger.Warn("cluster: the peer watermarks could not be saved", "error", err)
 		}
 		n.resign(&resigned)
 		n.askClocks()
@@ -305,11 +305,11 @@ func (n *Node) resign(r *resigning) {
 	}
 	r.told = false
 	r.next = time.Now().Add(resignInterval)
-	n.cfg.Logger.Warn("cluster: this node gives leadership away", "reason", why, "to", to.ID)
+	n.cfg.Logger.Warn("cluster: this node is transferring leadership", "reason", why, "to", to.ID)
 	ctx, cancel := context.WithTimeout(n.alive, 2*n.cfg.ElectionTimeout)
 	defer cancel()
 	if err := n.await(ctx, n.raft.LeadershipTransferToServer(to.ID, to.Address)); err != nil {
-		n.cfg.Logger.Warn("cluster: could not give leadership away", "error", err)
+		n.cfg.Logger.Warn("cluster: could not transfer leadership", "error", err)
 	}
 }
 

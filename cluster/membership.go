@@ -224,7 +224,7 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 		return err
 	}
 	if s.ID == n.server {
-		return errors.New("cluster: the leader cannot remove itself; give leadership away first")
+		return errors.New("cluster: the leader cannot remove itself; transfer leadership first")
 	}
 	if err := n.survives(ctx, cfg, s); err != nil {
 		return err

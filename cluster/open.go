@@ -97,7 +97,7 @@ func (n *Node) start(inner Storage) error {
 	}
 	n.store, n.server = store, raft.ServerID(n.id.NodeID)
 	if n.witnesses, err = loadWitnesses(n.cfg.Dir); err != nil {
-		n.cfg.Logger.Warn("cluster: this node's record of the other nodes' logs cannot be read, and is discarded", "error", err)
+		n.cfg.Logger.Warn("cluster: the peer watermarks cannot be read and are discarded", "error", err)
 	}
 	if err := n.lookBack(inner); err != nil {
 		return err

@@ -160,7 +160,7 @@ func (n *Node) proposeLeading(ctx context.Context, gate Gate, cmd fsm.Command) (
 	}
 	release, err := n.gates.share(ctx, gate)
 	if err != nil {
-		return fsm.Result{}, fmt.Errorf("%w (another write holds the key)", ErrTooBusy)
+		return fsm.Result{}, fmt.Errorf("%w (another write has locked the key)", ErrTooBusy)
 	}
 	defer release()
 	return n.append(ctx, cmd)

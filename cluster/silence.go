@@ -97,7 +97,7 @@ func (n *Node) lookForLeader(v *vigil) {
 	case v.place == nil:
 		v.place = n.findPlace(leader)
 	case silent >= v.limit+time.Duration(v.place.Load())*v.limit/silenceStep && !v.lowered:
-		n.cfg.Logger.Info("cluster: the leader is silent, this node stands for election", "leader", leader,
+		n.cfg.Logger.Info("cluster: the leader is silent, this node starts an election", "leader", leader,
 			"silent", silent.Round(time.Millisecond), "place", v.place.Load())
 		v.lowered = true
 		n.setTimeout(v.limit) // a lower timeout has the library look now

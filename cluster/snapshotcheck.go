@@ -54,7 +54,7 @@ func (n *Node) mendSnapshot(ctx context.Context) error {
 		return nil
 	}
 	n.snaps.damaged.Add(1)
-	n.cfg.Logger.Error("cluster: the newest snapshot is damaged, and is written anew; check the disk", "snapshot", id, "error", damage)
+	n.cfg.Logger.Error("cluster: the newest snapshot is damaged, and is being rewritten; check the disk", "snapshot", id, "error", damage)
 	err = n.await(ctx, futureFunc(func() error { return n.raft.Snapshot().Error() }))
 	if err == nil && id != "" && id != n.snaps.latest().id {
 		err = os.RemoveAll(filepath.Join(n.snaps.dir, id))

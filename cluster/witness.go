@@ -173,8 +173,8 @@ func (n *Node) lookBack(inner Storage) (err error) {
 		return nil
 	}
 	if n.cfg.Recall == nil {
-		return fmt.Errorf("%w: it ends at entry %d, and %s knows of entry %d. What was changed in between is lost unless the newer directory is found; "+
-			"'trent operator recover quorum' starts over with what is here", ErrWentBack, last, cmp.Or(n.cfg.RecordedIn, "the audit log"), n.cfg.Recorded)
+		return fmt.Errorf("%w: it ends at entry %d, and %s knows of entry %d. The changes in between are lost unless the newer directory is found; "+
+			"'trent operator recover quorum' starts a new cluster from this data", ErrWentBack, last, cmp.Or(n.cfg.RecordedIn, "the audit log"), n.cfg.Recorded)
 	}
 	n.past.lost.Store(&Mark{Term: n.past.term, Index: n.cfg.Recorded})
 	return nil
@@ -205,11 +205,11 @@ func raiseTo(a *atomic.Uint64, v uint64) {
 // err says why the node must not promise anything now, nil if it may.
 func (p *past) err() error {
 	if m := p.lost.Load(); m != nil {
-		return fmt.Errorf("%w. It has to get the log to entry %d of term %d from a leader before it votes again; if there is none, bring the other nodes back, "+
-			"and if they are lost for good run 'trent operator recover quorum'", ErrWentBack, m.Index, m.Term)
+		return fmt.Errorf("%w. It must catch up to entry %d of term %d from a leader before it votes again; if there is none, bring the other nodes back, "+
+			"and if they are permanently lost run 'trent operator recover quorum'", ErrWentBack, m.Index, m.Term)
 	}
 	if !p.sure.Load() {
-		return errors.New("cluster: the node has just started and asks the others what it has acknowledged")
+		return errors.New("cluster: the node has just started and is checking its log against the peer watermarks")
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (c *chainCheck) old(at lineAt, text []byte, t *trailer) {
 		return
 	}
 	if t.seq != c.last || !c.beforeOK || !t.links(c.hash, c.before, text) {
-		c.report.add(finding(Inserted, at, "the record with this number stands elsewhere"))
+		c.report.add(finding(Inserted, at, "the record with this number is out of place"))
 		return
 	}
 	// This line fits where the last line stands. If the last line was found changed, it was inserted before the true one.

@@ -248,7 +248,7 @@ func (l *Log) grade(g *grading, st *Status, spareErr, headErr error) {
 	} else if st.Free < l.cfg.MinFreeAmber {
 		g.add(Amber, low, st.Free, l.cfg.MinFreeAmber)
 	}
-	const lag = "records have waited %v for the disk: the audit volume stalls"
+	const lag = "records have waited %v for the disk: the audit volume is stalled"
 	if late := st.SyncLag - l.cfg.Interval; late > lagRed {
 		g.add(Red, lag, st.SyncLag.Round(time.Second))
 	} else if late > lagAmber {
@@ -258,6 +258,6 @@ func (l *Log) grade(g *grading, st *Status, spareErr, headErr error) {
 		g.add(Amber, "%d segment heads wait to be signed, stored and announced: %v", st.PendingHeads, headErr)
 	}
 	if !st.Reserves {
-		g.add(Amber, "the filesystem cannot reserve space, so that a full volume is met late: use ext4, XFS or tmpfs on Linux")
+		g.add(Amber, "the filesystem cannot reserve space, so a full volume is detected late: use ext4, XFS or tmpfs on Linux")
 	}
 }

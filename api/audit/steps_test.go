@@ -447,7 +447,7 @@ func TestIndexesAreCheckedDaily(t *testing.T) {
 		s.refuse(errDisk, "names")
 		go l.upkeepTask(t.Context())
 		synctest.Wait()
-		equal(t, "told", l.Status().LastError, "looking after closed audit segments: "+errDisk.Error())
+		equal(t, "told", l.Status().LastError, "maintaining closed audit segments: "+errDisk.Error())
 	})
 }
 

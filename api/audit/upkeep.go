@@ -37,7 +37,7 @@ func (l *Log) upkeepTask(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		if err := l.keepUp(ctx); err != nil && ctx.Err() == nil {
-			l.warn("looking after closed audit segments", err)
+			l.warn("maintaining closed audit segments", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -313,7 +313,7 @@ func TestWhyAPeerIsNotTaken(t *testing.T) {
 			return []*x509.Certificate{c.Leaf()}
 		}
 		for want, chain := range map[string][]*x509.Certificate{
-			"has no certificate": nil, "does not name one node": s.Credentials().authorities, "not of the cluster's authority": of(*newAuthority(t, "c"), "c", 0),
+			"has no certificate": nil, "does not name one node": s.Credentials().authorities, "not from the cluster's CA": of(*newAuthority(t, "c"), "c", 0),
 			"belongs to cluster d": of(*m.ca, "d", 0), "it is not known whether": of(*m.ca, "c", certSlack+time.Second),
 		} {
 			failsWith(t, testutil.ErrOf(s.peerOf(s.Credentials(), tls.ConnectionState{PeerCertificates: chain})), want)
@@ -327,7 +327,7 @@ func TestWhyAPeerIsNotTaken(t *testing.T) {
 		}
 		s.SetCredentials(nil)
 		failsWith(t, testutil.ErrOf(s.serverConfig(new(tls.ClientHelloInfo))), errNoCredentials)
-		failsWith(t, testutil.ErrOf(IssueListener(m.ca.cert, nil, nil, nil, m.ca.now)), "key of the certificate authority")
+		failsWith(t, testutil.ErrOf(IssueListener(m.ca.cert, nil, nil, nil, m.ca.now)), "CA key")
 		failsWith(t, testutil.ErrOf(ParseJoinToken(strings.TrimPrefix(JoinToken{}.Reveal(), tokenPrefix))), "no join token")
 	})
 }

@@ -47,17 +47,17 @@ func NewCredentials(cert []byte, key crypto.Signer, authorities [][]byte) (*Cred
 	for _, der := range authorities {
 		a, err := x509.ParseCertificate(der)
 		if err != nil {
-			return nil, fmt.Errorf("transport: certificate authority: %w", err)
+			return nil, fmt.Errorf("transport: CA certificate: %w", err)
 		}
 		c.pool.AddCert(a)
 		c.authorities = append(c.authorities, a)
 	}
 	if len(c.authorities) == 0 {
-		return nil, errors.New("transport: no certificate authority")
+		return nil, errors.New("transport: no CA certificate")
 	}
 	newest := c.authorities[len(c.authorities)-1]
 	if err := leaf.CheckSignatureFrom(newest); err != nil {
-		return nil, fmt.Errorf("transport: the node certificate is not of the cluster's authority: %w", err)
+		return nil, fmt.Errorf("transport: the node certificate is not from the cluster's CA: %w", err)
 	}
 	if pub, ok := key.Public().(*ecdsa.PublicKey); !ok || !pub.Equal(leaf.PublicKey) {
 		return nil, errors.New("transport: the node's key does not belong to its certificate")
@@ -204,11 +204,11 @@ func IssueListener(authority, key []byte, public crypto.PublicKey, names []strin
 func sign(authority, key []byte, t *x509.Certificate, public crypto.PublicKey) ([]byte, error) {
 	parent, err := x509.ParseCertificate(authority)
 	if err != nil {
-		return nil, fmt.Errorf("transport: certificate authority: %w", err)
+		return nil, fmt.Errorf("transport: CA certificate: %w", err)
 	}
 	signer, err := x509.ParsePKCS8PrivateKey(key)
 	if err != nil {
-		return nil, fmt.Errorf("transport: key of the certificate authority: %w", err)
+		return nil, fmt.Errorf("transport: CA key: %w", err)
 	}
 	if t.SerialNumber, err = newSerial(); err != nil {
 		return nil, err
@@ -225,7 +225,7 @@ func newSerial() (*big.Int, error) {
 func Pin(authority []byte) ([32]byte, error) {
 	a, err := x509.ParseCertificate(authority)
 	if err != nil {
-		return [32]byte{}, fmt.Errorf("transport: certificate authority: %w", err)
+		return [32]byte{}, fmt.Errorf("transport: CA certificate: %w", err)
 	}
 	return sha256.Sum256(a.RawSubjectPublicKeyInfo), nil
 }

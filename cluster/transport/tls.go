@@ -88,7 +88,7 @@ func (s *Server) nameOf(c *Credentials, st tls.ConnectionState) (string, error) 
 	}
 	leaf := st.PeerCertificates[0]
 	if !c.issued(leaf) {
-		return "", errors.New("transport: the peer's certificate is not of the cluster's authority")
+		return "", errors.New("transport: the peer's certificate is not from the cluster's CA")
 	}
 	node, cluster, err := Names(leaf)
 	if err != nil {

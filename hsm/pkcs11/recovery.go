@@ -61,7 +61,7 @@ func (l *Library) recover() {
 			return
 		}
 		l.end(waiting, err)
-		l.log.Warn("pkcs11: token is still away, trying again", "module", l.path, "cause", err)
+		l.log.Warn("pkcs11: token is still unavailable, retrying", "module", l.path, "cause", err)
 	}
 }
 

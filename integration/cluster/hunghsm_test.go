@@ -56,7 +56,7 @@ func TestHungHSM(t *testing.T) {
 		return r.leader() != leader
 	})
 	t.Logf("red after %v, another leader after %v", red.Round(time.Millisecond), time.Since(hung).Round(time.Millisecond))
-	if log := leader.log.String(); !strings.Contains(log, "this node gives leadership away") || !strings.Contains(log, "the HSM has not answered for") {
+	if log := leader.log.String(); !strings.Contains(log, "this node is transferring leadership") || !strings.Contains(log, "the HSM has not answered for") {
 		t.Error("the node does not say why it gave leadership away")
 	}
 	for _, p := range others {
