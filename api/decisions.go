@@ -60,7 +60,7 @@ func (m *decisions) once(ctx context.Context, from string, request []byte, decid
 // panicError is a decision that ended in a panic. Its text is for the other region, the stack for the operator.
 type panicError struct{ stack []byte }
 
-func (*panicError) Error() string { return "the region failed when it decided that" }
+func (*panicError) Error() string { return "the region failed to process the forwarded change" }
 
 // caught turns a panic into an error, so that no message of another region takes the node down.
 func caught(decide func() ([]byte, error)) (reply []byte, err error) {

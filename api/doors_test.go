@@ -192,7 +192,7 @@ func TestTracesOfRequests(t *testing.T) {
 	call(root, "iam", "", users, "answer 503.*<Type>Receiver", "ERROR.*no majority.*notShown=0")
 	c.full = errors.New("the disk is full")
 	call(root, "sts", "application/json", me, `answer 503.*"Type":"Receiver"`, "ERROR.*disk is full", "!notShown")
-	call(root, "trent", write, "!", "answer 503.*performed all the same", "!quotas", "total 503 trent:SetQuota 1")
+	call(root, "trent", write, "!", "answer 503.*performed anyway", "!quotas", "total 503 trent:SetQuota 1")
 	call(root, "trent", write, "flush", "answer 503", "flushed false")
 }
 
@@ -244,7 +244,7 @@ func TestUndecidedForOtherRegions(t *testing.T) {
 	}
 	user, id := l.State().IdentityNamed(owner, fsm.IdentityUser, "u").ID, key[strings.IndexByte(key, '/')+1:]
 	const form = "Version=2010-05-08&Action=CreateAccessKey"
-	ask(s.DecideForwarded, handedOver(t, l.root(owner), form, nil), "error the answer cannot be sealed", "ERROR.*the change was made")
+	ask(s.DecideForwarded, handedOver(t, l.root(owner), form, nil), "error the response cannot be encrypted", "ERROR.*the change was made")
 	l.reads.Store(2)
 	ask(s.DecideForwarded, handedOver(t, l.root(owner), form+"&UserName=u", nil), "error the region cannot read its state")
 	ask(s.AnswerRegion, question("UpdatePrimaryRegion", user, id), "verdict AccessDenied", `record.*"keyId":"`+key)

@@ -153,7 +153,7 @@ func (s *Server) openForwarded(ctx context.Context, id, home string, reply []byt
 func (s *Server) DecideForwarded(ctx context.Context, from string, request []byte) ([]byte, error) {
 	reply, err := s.decisions.once(ctx, from, request, func() ([]byte, error) { return s.decideForwarded(ctx, from, request) })
 	if broken, ok := errors.AsType[*panicError](err); ok {
-		s.log.Error("a decision for another region failed", "region", from, "error", string(broken.stack))
+		s.log.Error("a change forwarded by another region failed", "region", from, "error", string(broken.stack))
 	}
 	return reply, err
 }
@@ -249,7 +249,7 @@ func (x *followerExchange) reply(ctx context.Context, from, id string) ([]byte, 
 		}
 		if a.Key, a.Sealed, err = s.service.SealAnswer(ctx, st, from, []byte(id), a.Body); err != nil {
 			s.log.Error("an answer with a secret could not be sent to the region that asked, but the change was made", "region", from, "error", err)
-			return nil, errors.New("the answer cannot be sealed now")
+			return nil, errors.New("the response cannot be encrypted now")
 		}
 		a.Body = nil
 	}

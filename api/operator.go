@@ -109,8 +109,9 @@ func (x *operatorExchange) Authorize(r *pipeline.Request) error {
 	if !beyond || x.api.TrustRoot && caller.Kind == region.PrincipalRoot && caller.Session == nil {
 		return nil
 	}
-	return fault.Denied("User: %s is not authorized to perform: %s on resource: %s because no policy can allow what leads to key material or to other accounts. "+
-		"Do it on a node, over its admin socket, or as a named operator: 'trent operator operators add NAME' on a node makes the credentials.",
+	return fault.Denied("User: %s is not authorized to perform: %s on resource: "+
+		"%s because no policy can allow access to key material or other accounts. Use a node's admin socket, "+
+		"or a named operator's credentials from 'trent operator operators add NAME'.",
 		caller.ARN, permission, r.Call.Targets[0].ARN)
 }
 
@@ -202,7 +203,7 @@ func (a *operatorResponse) WriteHeader(status int) {
 	a.r.Outcome = pipeline.Outcome{Status: http.StatusServiceUnavailable, Code: "503"}
 	a.Header().Set("Content-Type", "application/json")
 	a.ResponseWriter.WriteHeader(http.StatusServiceUnavailable)
-	_, _ = a.ResponseWriter.Write(appendOperatorError(nil, "the audit log takes no record; the request was performed all the same"))
+	_, _ = a.ResponseWriter.Write(appendOperatorError(nil, "the audit log cannot be written; the request was performed anyway"))
 }
 
 // Unwrap is for http.ResponseController, which sets deadlines.

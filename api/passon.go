@@ -89,7 +89,7 @@ func (x *exchange) encodePassed(r *pipeline.Request, buf []byte) []byte {
 // ServePassed serves a request that another region has received and that is signed for this one. An error means that it was not served.
 func (s *Server) ServePassed(ctx context.Context, from string, request []byte) ([]byte, error) {
 	if !s.passes {
-		return nil, errors.New("the region takes no requests that others have received: its operator sets one_endpoint")
+		return nil, errors.New("the region does not accept forwarded requests: its operator must set one_endpoint")
 	}
 	var f forwardedRequest
 	if err := json.Unmarshal(request, &f); err != nil {

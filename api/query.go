@@ -86,7 +86,7 @@ func (x *queryExchange) Decode(ctx context.Context, r *pipeline.Request) (pipeli
 	}
 	x.decode(r, form)
 	if r.Client.Follower != "" && (x.op == nil || !x.op.Write) {
-		return x, fault.New(fault.UnsupportedOperationException, "The operation is not decided for other Regions.")
+		return x, fault.New(fault.UnsupportedOperationException, "The operation cannot be forwarded from other Regions.")
 	}
 	if _, bearer := x.in.(iam.Bearer); bearer {
 		return x, x.invalid // there is no caller to wait for

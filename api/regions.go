@@ -197,7 +197,7 @@ func (x *regionExchange) Encode(r *pipeline.Request, buf []byte) []byte {
 	case errors.Is(o.Err, pipeline.ErrNoState):
 		x.undecided = errors.New("the region cannot read its state now")
 	case o.Code == fault.InternalFailure.Name(), o.Code == fault.ServiceUnavailable.Name():
-		x.srv.log.Error("a request from another region could not be decided", "region", x.from, "error", o.Err)
+		x.srv.log.Error("a request from another region could not be authorized", "region", x.from, "error", o.Err)
 		x.undecided, o.Err = errors.New("the question could not be decided"), nil // it is logged
 	default:
 		if o.Err != nil {

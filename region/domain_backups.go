@@ -77,7 +77,7 @@ func OpenBackupKey(ctx context.Context, module hsm.Module, id string, binding, s
 	}
 	key, err := envelope.OpenSecret(ctx, ModulePRF(module, id), backupBinding(binding), sealed)
 	if errors.Is(err, envelope.ErrInvalid) {
-		err = errors.New("the file key does not open: the header was changed, or this is another region's snapshot")
+		err = errors.New("the file key cannot be decrypted: the header was changed, or this is another region's snapshot")
 	}
 	if errors.Is(err, hsm.ErrNoDomain) {
 		err = fmt.Errorf("%w; the snapshot is sealed under it: use an HSM that holds it or a recovery key, unless rotate-domain-key --destroy-old has destroyed it", err)
@@ -105,7 +105,7 @@ func OpenBackupWith(ctx context.Context, domain *recovery.Domain, f *backup.File
 	binding, sealed := f.SealedKey()
 	key, err := envelope.OpenSecret(ctx, domain.PRF, backupBinding(binding), sealed)
 	if errors.Is(err, envelope.ErrInvalid) {
-		err = fmt.Errorf("the file key does not open: the header was changed, or the file is another region's (%w)", err)
+		err = fmt.Errorf("the file key cannot be decrypted: the header was changed, or the file is another region's (%w)", err)
 	}
 	return key, err
 }
@@ -161,7 +161,7 @@ func takeDomain(ctx context.Context, module hsm.Module, d *backup.DomainKey, key
 		return fmt.Errorf("transport key of the HSM: %w", err)
 	}
 	if len(to.SPKI) == 0 {
-		return fmt.Errorf("the HSM does not hold domain key %s and has no transport key to take it in by: use a token that holds the key, or allow a transport key (allow_oaep_sha1_transport)", d.ID)
+		return fmt.Errorf("the HSM does not hold domain key %s and has no transport key to import it with: use a token that holds the key, or allow a transport key (allow_oaep_sha1_transport)", d.ID)
 	}
 	digest := sha256.Sum256(to.SPKI)
 	for _, w := range d.Wrapped {

@@ -19,7 +19,7 @@ const (
 )
 
 // errDamaged reports that something did not unwrap: the state or the HSM's old domain key is damaged, and the object is lost.
-var errDamaged = errors.New("not everything could be wrapped again")
+var errDamaged = errors.New("not everything could be rewrapped")
 
 // RewrapAll wraps everything under version to that is under older ones. If it is interrupted, it can be started again and does nothing
 // twice. Objects that cannot be unwrapped stay as they are, are named in the log, and are reported as errDamaged.

@@ -24,7 +24,7 @@ type HomeChange struct {
 func (h *HomeChange) OnlyTold() bool { return h != nil && h.DryRun }
 
 // ErrVanish reports that adopting a home would remove identities.
-var ErrVanish = errkind.Conflict.New("identities of this region that the home does not have would be removed; look with --dry-run, and say --replace if that is meant")
+var ErrVanish = errkind.Conflict.New("identities of this region that the home does not have would be removed; list them with --dry-run, and confirm with --replace")
 
 // ShareIdentities allows a federated region to follow this one, or withdraws that.
 func (s *Service) ShareIdentities(ctx context.Context, name string, allow bool) error {
@@ -60,7 +60,7 @@ func (s *Service) AdoptHome(ctx context.Context, name string, dryRun, replace bo
 		return nil, s.UnknownRegion(name)
 	}
 	if h := st.Home(); h != nil && h.Name == name {
-		return nil, fmt.Errorf("region %s is the home of this one's identities already", name)
+		return nil, fmt.Errorf("region %s is already this region's identity home", name)
 	}
 	if s.Others() == nil {
 		return nil, errors.New("the node is not part of a federation")
@@ -97,7 +97,7 @@ func (s *Service) AdoptHome(ctx context.Context, name string, dryRun, replace bo
 func (s *Service) releaseHome(ctx context.Context, st *fsm.State, dryRun bool) (*HomeChange, error) {
 	h := st.Home()
 	if h == nil {
-		return nil, errors.New("the region is the home of its identities already")
+		return nil, errors.New("the region is already its own identity home")
 	}
 	out := &HomeChange{Home: s.Region(), DryRun: dryRun}
 	if dryRun {

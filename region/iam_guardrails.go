@@ -56,11 +56,11 @@ func (s *Service) Guardrails(ctx context.Context, account string) ([]Guardrail, 
 // PutGuardrail sets a guard rail over an account, or replaces the one of that name. Once it is acknowledged nothing that it forbids succeeds.
 func (s *Service) PutGuardrail(ctx context.Context, account, name, document string) error {
 	if !guardrailName.MatchString(name) {
-		return fmt.Errorf("%w: its name is made of 1 to 128 letters, digits and any of _+=,.@-", ErrGuardrail)
+		return fmt.Errorf("%w: its name must consist of 1 to 128 letters, digits and any of _+=,.@-", ErrGuardrail)
 	}
 	if name == policy.FullAWSAccess {
 		if document != "" && document != policy.FullAWSAccessDocument {
-			return fmt.Errorf("%w: %s is the one that limits nothing; give yours another name", ErrGuardrail, name)
+			return fmt.Errorf("%w: %s is reserved for the guard rail that allows everything; give yours another name", ErrGuardrail, name)
 		}
 		document = policy.FullAWSAccessDocument
 	}
@@ -68,7 +68,7 @@ func (s *Service) PutGuardrail(ctx context.Context, account, name, document stri
 		return fmt.Errorf("%w: %s needs a policy document; only %s does without", ErrGuardrail, name, policy.FullAWSAccess)
 	}
 	if len(document) > fsm.MaxGuardrailBytes {
-		return fmt.Errorf("%w: it has %d bytes, and 32 KiB are possible with white space", ErrGuardrail, len(document))
+		return fmt.Errorf("%w: it has %d bytes, and the limit is 32 KiB including white space", ErrGuardrail, len(document))
 	}
 	if _, err := policy.Parse(document, policy.Guardrail); err != nil {
 		return fmt.Errorf("%w: %w", ErrGuardrail, err)

@@ -17,7 +17,7 @@ import (
 // HomeFault is the client's error if the home of the identities, which alone can decide the request, was not reached or failed.
 func HomeFault(home string, err error) error {
 	return fault.Wrap(fault.ServiceUnavailable, err,
-		"Identities are decided in their home Region %s, which cannot be reached now or does not decide. The request can be retried.", home)
+		"Identities are managed in their home Region %s, which is unavailable. The request can be retried.", home)
 }
 
 // DecideAtHome forwards a request that changes identities to their home and returns the answer once this region has the change, so that
@@ -29,7 +29,7 @@ func (s *Service) DecideAtHome(ctx context.Context, home string, request []byte)
 	reply, incarnation, position, err := s.others.Decide(ctx, home, request)
 	var refused *link.Refusal
 	if errors.As(err, &refused) {
-		return nil, HomeFault(home, fmt.Errorf("the home does not decide: %w", err))
+		return nil, HomeFault(home, fmt.Errorf("the identity home is unavailable: %w", err))
 	}
 	if err != nil {
 		return nil, HomeFault(home, err)
@@ -54,7 +54,7 @@ func (s *Service) awaitHome(ctx context.Context, home string, incarnation, posit
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("decided, and not yet known here: %w", ctx.Err())
+			return fmt.Errorf("committed in the identity home, but not yet synced here: %w", ctx.Err())
 		}
 	}
 }
@@ -83,7 +83,7 @@ func (s *Service) FreshIdentities(st *fsm.State) error {
 	if limit := s.cfg.MaxIdentityStaleness; limit > 0 {
 		if age := s.IdentityStaleness(st); age > limit {
 			return fault.Wrap(fault.ServiceUnavailable, fmt.Errorf("identities are %v old, identity_max_staleness is %v", age.Round(time.Second), limit),
-				"This Region has not heard from Region %s, the home of identities, for longer than its operator allows. The request can be retried.", h.Name)
+				"This Region has not synced with Region %s, its identity home, for longer than its operator allows. The request can be retried.", h.Name)
 		}
 	}
 	return nil
@@ -91,7 +91,7 @@ func (s *Service) FreshIdentities(st *fsm.State) error {
 
 // errDecidedAtHome tells an operator in which region to do it instead.
 func errDecidedAtHome(st *fsm.State) error {
-	return fmt.Errorf("identities are decided in their home region %s: do it there, or, if it is lost, forget it first with 'trent operator region forget %s'",
+	return fmt.Errorf("identities are managed in their home region %s: make the change there, or, if it is lost, forget it first with 'trent operator region forget %s'",
 		st.Home().Name, st.Home().Name)
 }
 

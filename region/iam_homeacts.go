@@ -164,7 +164,7 @@ func (s *Service) PerformAct(ctx context.Context, from, requestID string, act *I
 	case "CreateServiceLinkedRole":
 		err = s.createOwnRole(ctx, st, act.Account, act.Service, by)
 	default:
-		return nil, errors.New("the region knows no such act: upgrade it")
+		return nil, errors.New("the region does not support this operation: upgrade it")
 	}
 	if err != nil {
 		return json.Marshal(actAnswer{Error: err.Error()})
@@ -177,7 +177,7 @@ func (s *Service) PerformAct(ctx context.Context, from, requestID string, act *I
 		}
 		defer clear(plain)
 		if a.Key, a.Sealed, err = s.SealAnswer(ctx, st, from, []byte(requestID), plain); err != nil {
-			return nil, errors.New("the answer cannot be sealed now; what it is about was made")
+			return nil, errors.New("the change was made, but its response cannot be encrypted now")
 		}
 	}
 	return json.Marshal(a)

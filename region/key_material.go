@@ -102,7 +102,7 @@ func (s *Service) loadWrapped(ctx context.Context, st *fsm.State, k *fsm.Key, m 
 func wrappedMaterial(st *fsm.State, k *fsm.Key, m *fsm.Material) (hsm.Material, error) {
 	d := st.DomainKey(m.Domain)
 	if d == nil {
-		return hsm.Material{}, fmt.Errorf("%w: key %s: material is wrapped under domain key version %d, which the region has not", hsm.ErrNoDomain, k.ID, m.Domain)
+		return hsm.Material{}, fmt.Errorf("%w: key %s: material is wrapped under domain key version %d, which the region does not have", hsm.ErrNoDomain, k.ID, m.Domain)
 	}
 	t, u, err := hsmUse(k)
 	return hsm.Material{

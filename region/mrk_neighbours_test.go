@@ -124,7 +124,7 @@ func TestAnswersOfOtherRegions(t *testing.T) {
 	}
 	n.err = &link.Refusal{}
 	l.is(replicate(), "cannot do this now")
-	l.is(only(s.DecideAtHome(ctx, abroad, nil)), "the home does not decide")
+	l.is(only(s.DecideAtHome(ctx, abroad, nil)), "the identity home is unavailable")
 	for reply, want := range map[string]string{"?": "invalid character", `{"fault":"New"}`: "unknown error New"} {
 		n.reply, n.err = reply, nil
 		l.is(replicate(), want)
@@ -151,7 +151,7 @@ func TestAnswersOfOtherRegions(t *testing.T) {
 	})
 	l.is(s.ShareIdentities(ctx, s.Region(), true), "is this region")
 	l.is(only(s.AdoptHome(ctx, "eu-west-2", false, true)), ErrUnknownRegion)
-	l.is(only(s.AdoptHome(ctx, s.Region(), false, true)), "home of its identities already")
+	l.is(only(s.AdoptHome(ctx, s.Region(), false, true)), "already its own identity home")
 	n.incarnation = far.State().Region().Incarnation()
 	part := fsm.SyncIdentities{Home: abroad, Incarnation: n.incarnation, Position: 5, Full: true, Operator: labAccount, CurrentAt: l.now.UnixMilli(), Parts: 2}
 	last := part
@@ -164,12 +164,12 @@ func TestAnswersOfOtherRegions(t *testing.T) {
 	l.everyStep(func() error { return only(s.AdoptHome(ctx, abroad, false, true)) })
 	l.is(only(s.AdoptHome(ctx, abroad, true, true)), "already")
 	l.is(s.awaitHome(ctx, "eu-west-2", 1, 1), "another home")
-	l.is(s.ShareIdentities(ctx, abroad, true), "do it there")
-	l.is(s.PutRootAccessKey(ctx, labAccount, rootKey, aSecret()), "do it there")
+	l.is(s.ShareIdentities(ctx, abroad, true), "make the change there")
+	l.is(s.PutRootAccessKey(ctx, labAccount, rootKey, aSecret()), "make the change there")
 	l.same(sure(s.AdoptHome(ctx, s.Region(), true, false)).OnlyTold(), true, (*HomeChange)(nil).OnlyTold(), false)
 	n.position = 6
-	l.is(only(s.DecideAtHome(ended(), abroad, nil)), "not yet known here")
-	l.is(s.awaitHome(ended(), abroad, n.incarnation+1, 1), "not yet known here")
+	l.is(only(s.DecideAtHome(ended(), abroad, nil)), "not yet synced here")
+	l.is(s.awaitHome(ended(), abroad, n.incarnation+1, 1), "not yet synced here")
 	for reply, want := range map[string]any{"?": "the answer of region", `{"error":"no"}`: abroad + ": no", `{"error":"` + ErrNoService.Error() + `"}`: ErrNoService, "{}": nil} {
 		n.reply, n.position = reply, 5
 		l.is(s.DeleteService(ctx, "ssm", ""), want)
@@ -197,12 +197,12 @@ func TestAnswersOfOtherRegions(t *testing.T) {
 	for _, a := range []Asker{{}, {By: "\n"}, {By: "ä"}, {By: strings.Repeat("a", maxAsker+1)}, {By: "a", AccessKeyID: "a"}, {By: "a", RequestID: "a"}} {
 		l.is(only(perform(IdentityAct{Asker: &a})), "unreadable")
 	}
-	l.is(only(perform(IdentityAct{Asker: &Asker{By: strings.Repeat(" ", maxAsker)}})), "no such act")
+	l.is(only(perform(IdentityAct{Asker: &Asker{By: strings.Repeat(" ", maxAsker)}})), "does not support this operation")
 	l.is(only(s.PerformAct(ctx, abroad, id, &IdentityAct{})), "not the home")
 	far.failing = far.calls + 1
 	l.is(only(perform(IdentityAct{})), "cannot read its state")
 	far.hsm.Inject(hsmtest.Fault{Method: "Export"})
 	a := Asker{"ann", rootKey, "11111111-2222-3333-4444-555555555555"}
-	l.is(only(perform(IdentityAct{Name: "CreateService", Service: "ssm", Asker: &a})), "cannot be sealed now")
+	l.is(only(perform(IdentityAct{Name: "CreateService", Service: "ssm", Asker: &a})), "cannot be encrypted now")
 	l.same(far.acts[0].Details[2:], []Note{{"receivedInRegion", s.Region()}, {"requestedBy", "ann"}, {"requestedByAccessKeyId", rootKey}, {"receivedRequestId", a.RequestID}})
 }

@@ -25,9 +25,9 @@ type WaitingAct struct {
 
 // Errors about confirmations.
 var (
-	ErrWaits     = errkind.Conflict.New("the act waits for a second operator")
-	ErrNoSuchAct = errkind.NotFound.New("no such act waits for a second operator")
-	ErrSecond    = errkind.Forbidden.New("only a named operator confirms, over the operator API, who has not asked for the act himself")
+	ErrWaits     = errkind.Conflict.New("the operation waits for a second operator")
+	ErrNoSuchAct = errkind.NotFound.New("no such operation waits for a second operator")
+	ErrSecond    = errkind.Forbidden.New("confirming requires a named operator, over the operator API, other than the one who made the request")
 )
 
 // RequireConfirmations decides whether acts that cannot be undone wait for a second operator.
@@ -108,7 +108,7 @@ func (s *Service) ConfirmAct(ctx context.Context, id string) (*fsm.ActRequest, e
 		return nil, ErrSecond
 	}
 	if s.requesterGone(st, a) {
-		return nil, errkind.Conflict.New("%s was removed, or has lost the access key of that time, after making the request: "+
+		return nil, errkind.Conflict.New("%s was removed, or lost the access key that it used, after making the request: "+
 			"withdraw it, and request it again if it is still wanted", a.Request.RequestedBy)
 	}
 	notes := append(actNotes(&a.Request), Note{"confirmedBy", who.By})

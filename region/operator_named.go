@@ -33,7 +33,7 @@ type OperatorAccessKey struct {
 // ErrOperatorName reports a name that no named operator can have, ErrNoOperator one that nobody has, ErrOperatorKeys an operator with as many
 // access keys as he can have.
 var (
-	ErrOperatorName = errkind.Invalid.New("the name of an operator is made of 1 to 64 letters, digits and any of _+=,.@-")
+	ErrOperatorName = errkind.Invalid.New("the name of an operator must consist of 1 to 64 letters, digits and any of _+=,.@-")
 	ErrNoOperator   = errkind.NotFound.New("there is no named operator with this name and access key")
 	ErrOperatorKeys = errkind.Conflict.New("the operator has %d access keys already; remove one of them first", fsm.MaxAccessKeys)
 )

@@ -23,8 +23,8 @@ func (s *Service) OperatorSession(ctx context.Context, account string) (*Session
 	}
 	parent := activeRootKey(st, account)
 	if parent == nil {
-		return nil, fmt.Errorf("the root user of account %s has no active access key, which temporary credentials stand on: "+
-			"'trent operator recover root-credentials' makes one", account)
+		return nil, fmt.Errorf("the root user of account %s has no active access key, which temporary credentials need: "+
+			"create one with 'trent operator recover root-credentials'", account)
 	}
 	now := s.Now()
 	cred, _, err := s.SealSession(ctx, st, &Session{

@@ -72,7 +72,7 @@ func adjustable(name string, value int) (quotaRow, error) {
 		case !r.adjustable:
 			return r, fmt.Errorf("%w: %q is fixed", ErrQuota, r.name)
 		case value < 1 || value > maxResourceQuota:
-			return r, fmt.Errorf("%w: %q is %d, and 1 to %d are possible", ErrQuota, r.name, value, maxResourceQuota)
+			return r, fmt.Errorf("%w: %q is %d, but must be 1 to %d", ErrQuota, r.name, value, maxResourceQuota)
 		default:
 			return r, nil
 		}

@@ -69,7 +69,7 @@ func (s *Service) setStorageQuota(ctx context.Context, account, name string, val
 	}
 	if value != nil {
 		if body.MiB = *value; *value < 1 || *value > maxResourceQuota {
-			return fmt.Errorf("%w: %q is %d, and 1 to %d are possible", ErrQuota, name, *value, maxResourceQuota)
+			return fmt.Errorf("%w: %q is %d, but must be 1 to %d", ErrQuota, name, *value, maxResourceQuota)
 		}
 	}
 	st, err := s.View(ctx)

@@ -218,7 +218,7 @@ type RetryError struct {
 
 // Error names the condition that no longer held.
 func (e *RetryError) Error() string {
-	return fmt.Sprintf("the change met another one at index %d (%s)", e.Index, e.Detail)
+	return fmt.Sprintf("the change conflicted with another at index %d (%s)", e.Index, e.Detail)
 }
 
 // Propose commits the call's change, with the record of its success and out as its answer. It returns a *RetryError if

@@ -244,7 +244,7 @@ func clusterFault(err error) error {
 	}
 	switch failed.Cause {
 	case store.Closed:
-		return &RetryError{Detail: "the key store was disconnected or connected anew meanwhile"}
+		return &RetryError{Detail: "the key store was disconnected or reconnected in the meantime"}
 	case store.NoSession:
 		return fault.Wrap(fault.KMSInternalException, err, "The AWS CloudHSM cluster has no free PKCS #11 session. Try the request again.")
 	case store.InvalidCiphertext:

@@ -109,7 +109,7 @@ func (s *Service) updateClusterStore(ctx context.Context, c *Call, in *UpdateCus
 			return nil, clusterNotFound(id)
 		}
 		if id != cluster.Cluster && !h.related(s.cluster(row.Account, cluster.Cluster)) {
-			return nil, fault.New(fault.CloudHsmClusterNotRelatedException, "The AWS CloudHSM cluster %s has not the cluster certificate of the original cluster.", id)
+			return nil, fault.New(fault.CloudHsmClusterNotRelatedException, "The AWS CloudHSM cluster %s does not have the cluster certificate of the original cluster.", id)
 		}
 		if err := s.checkCluster(ctx, c, &next, h); err != nil {
 			return nil, err

@@ -14,7 +14,7 @@ import (
 )
 
 // errServedCheck reports a ciphertext that did not open right after it was made.
-var errServedCheck = errors.New("a ciphertext for an external key store did not open again: the HSM or the memory of the node is damaged")
+var errServedCheck = errors.New("a ciphertext for an external key store could not be decrypted again: the HSM or the memory of the node is damaged")
 
 // ErrServedCiphertext reports a ciphertext that is not of the key, or not as it was made.
 var ErrServedCiphertext = errors.New("the ciphertext or its associated data is not valid")

@@ -57,7 +57,7 @@ func ParseServedPolicy(text string) (*ServedPolicy, error) {
 	for i := range p.Statement {
 		s := &p.Statement[i]
 		if s.Effect != "Allow" && s.Effect != "Deny" {
-			return nil, fmt.Errorf("statement %d: Effect is %q; it is \"Allow\" or \"Deny\"", i+1, s.Effect)
+			return nil, fmt.Errorf("statement %d: Effect is %q; it must be \"Allow\" or \"Deny\"", i+1, s.Effect)
 		}
 		for _, m := range s.matches("", "", "", new(xks.RequestMetadata)) {
 			patterns += len(m.patterns)

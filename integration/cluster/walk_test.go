@@ -248,7 +248,7 @@ func (w *walk) advised(who *regionOf, text string) bool {
 	}
 	w.note("%s: %s", at.name, strings.Join(args, " "))
 	if code, said := at.exitCode(append(append([]string{"operator"}, args...), "--config", at.nodes[0].config)...); code != 0 &&
-		!strings.Contains(said, "has not lost anything") && !strings.Contains(said, "nothing of it is taken over") {
+		!strings.Contains(said, "has not lost anything") && !strings.Contains(said, "nothing is synced from it") {
 		w.fail("%s: %s", at.name, said)
 	}
 	return true
@@ -261,7 +261,7 @@ func (w *walk) readLogs() {
 		from := w.read[r]
 		w.read[r] = len(log)
 		for line := range strings.Lines(log[from:]) {
-			if strings.Contains(line, "region trust") || strings.Contains(line, "forget it here once more") {
+			if strings.Contains(line, "region trust") || strings.Contains(line, "forget it here again") {
 				w.advised(r, line)
 			}
 		}

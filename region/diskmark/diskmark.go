@@ -95,7 +95,7 @@ func (k *Keeper) mark(ctx context.Context, index uint64) bool {
 	}
 	value := binary.BigEndian.AppendUint64(nil, index)
 	if err := k.token.SetMark(ctx, k.node, append(value, k.group[:]...)); err != nil {
-		k.log.Warn("the HSM could not store how long this node's log is; an older disk would not be noticed", "error", err)
+		k.log.Warn("the HSM could not store this node's log position; a rolled-back disk would not be detected", "error", err)
 		return true // not again at once
 	}
 	k.last = index

@@ -73,7 +73,7 @@ func (r *Regions) bring(ctx context.Context, t *federationToken, dryRun bool) (*
 		return nil, err
 	}
 	if d.Incarnation < answer.Least {
-		return nil, heldError{fmt.Errorf("region %s has forgotten this region, or knows a later incarnation of it: begin a new one first, with "+
+		return nil, heldError{fmt.Errorf("region %s has forgotten this region, or knows a later incarnation of it: start a new one first, with "+
 			"'trent operator region renew --at-least %d'", t.From, answer.Least)}
 	}
 	return r.acceptAll(ctx, rows, dryRun)
@@ -90,7 +90,7 @@ func (r *Regions) acceptable(t *federationToken, a *exchangeAnswer) ([]fsm.Other
 		return nil, err
 	}
 	if d.Name != t.From || !slices.Equal(pin[:], t.Pin) {
-		return nil, fmt.Errorf("region %s answered the token of %s under another authority", d.Name, t.From)
+		return nil, fmt.Errorf("region %s answered the token of %s with a different CA", d.Name, t.From)
 	}
 	now := r.service.Now().UnixMilli()
 	rows := []fsm.OtherRegion{d.row(fsm.RegionFederated, now)}
@@ -167,6 +167,6 @@ func consent(st *fsm.State, row *fsm.OtherRegion) (changes bool, err error) {
 
 // errForgotten is the refusal of a region that was forgotten, here or by others, and has not begun a new incarnation since.
 func errForgotten(st *fsm.State, o *fsm.OtherRegion) error {
-	return heldError{fmt.Errorf("region %s was forgotten, and comes back only as a new incarnation: its operator begins one with "+
+	return heldError{fmt.Errorf("region %s was forgotten, and can return only as a new incarnation: its operator starts one with "+
 		"'trent operator region renew --at-least %d'", o.Name, st.LeastIncarnation(o.Name, o.ClusterID))}
 }

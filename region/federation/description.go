@@ -77,7 +77,7 @@ func (d *description) check() error {
 	}
 	ca, err := x509.ParseCertificate(d.CA)
 	if err != nil || !ca.IsCA {
-		return errors.New("its authority's certificate cannot be used")
+		return errors.New("its CA certificate cannot be used")
 	}
 	k, err := x509.ParsePKIXPublicKey(d.Transport)
 	if err != nil {
@@ -106,7 +106,7 @@ func (d *description) borrows(st *fsm.State) error {
 			continue
 		}
 		if other, err := transport.Pin(o.CA); err == nil && other == pin {
-			return fmt.Errorf("region %s describes itself under the authority of region %s", d.Name, o.Name)
+			return fmt.Errorf("region %s describes itself with the CA of region %s", d.Name, o.Name)
 		}
 	}
 	return nil

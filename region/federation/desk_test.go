@@ -187,7 +187,7 @@ func TestEveryStepCanFail(t *testing.T) {
 	renamed, borrowed, us := b, b, c
 	renamed.Name, borrowed.CA, us.Name = c.Name, pending.CA, "us-east-1"
 	for want, a := range map[string]exchangeAnswer{
-		"description of a region": {}, "eu-west-2 answered the token": {Self: k.sign(renamed)}, "under another authority": {Self: k.sign(borrowed)},
+		"description of a region": {}, "eu-west-2 answered the token": {Self: k.sign(renamed)}, "with a different CA": {Self: k.sign(borrowed)},
 		"in partition aws-cn": {Self: k.sign(abroad)}, "which eu-west-1 is federated with": {Self: k.sign(b), Others: []description{{}}},
 	} {
 		k.refuses(want, testutil.ErrOf(k.acceptable(token, &a)))
@@ -195,7 +195,7 @@ func TestEveryStepCanFail(t *testing.T) {
 	rows, err := k.acceptable(token, &exchangeAnswer{Self: k.sign(b), Others: []description{us, b, pending}})
 	k.is("2 <nil>", len(rows), err)
 	k.sweep(func() error { return testutil.ErrOf(k.acceptAll(ctx, rows, false)) })
-	k.refuses("authority of region eu-west-3", testutil.ErrOf(k.acceptAll(ctx, []fsm.OtherRegion{borrowed.row(fsm.RegionFederated, 1)}, true)))
+	k.refuses("CA of region eu-west-3", testutil.ErrOf(k.acceptAll(ctx, []fsm.OtherRegion{borrowed.row(fsm.RegionFederated, 1)}, true)))
 	out, err := k.acceptAll(ctx, []fsm.OtherRegion{b.row(fsm.RegionPending, 1)}, false)
 	k.must(err)
 	k.is("federated federated false", out.Regions[0].State, stateName(k.rowOf(b.Name).State), out.OnlyTold())
@@ -205,7 +205,7 @@ func TestEveryStepCanFail(t *testing.T) {
 	}
 	k.refuses("malformed request", testutil.ErrOf(k.control(ctx, mesh.Identity{}, []byte("{"))))
 	k.refuses("of partition aws-cn", greet(abroad))
-	k.refuses("authority of region eu-west-3", greet(borrowed))
+	k.refuses("CA of region eu-west-3", greet(borrowed))
 	k.sweep(func() error { b.Incarnation++; return greet(b) })
 	k.sweep(func() error { c.Incarnation++; return greet(b, c) })
 	k.is("true true false 0", k.rowOf(c.Name).Incarnation == c.Incarnation, k.mayKnow(b.Name, c.Name), k.mayKnow(b.Name, pending.Name), len(k.refused))
@@ -305,7 +305,7 @@ func TestWhoStillHasToForget(t *testing.T) {
 	after(0, "forgotten everywhere")
 	after(time.Hour, "")
 	tell(b, Forgotten{lost, fence + uint64(fenceAhead.Milliseconds())})
-	k.logs("with a higher fence")
+	k.logs("at a later point")
 	k.is("86400000 [eu-west-3] true", forget(true))
 
 	// It is introduced again only in a new incarnation, and nobody of another partition or without keys ever is.
@@ -314,7 +314,7 @@ func TestWhoStillHasToForget(t *testing.T) {
 	k.must(k.introduced(ctx, k.node.State(), b, []description{gone, abroad, us, {Name: "sa-east-1", Partition: "aws"}}))
 	k.logs("")
 	gone.Incarnation = k.node.State().LeastIncarnation(lost, lost)
-	for _, want := range []string{"waits for consent", ""} {
+	for _, want := range []string{"awaits confirmation", ""} {
 		k.must(k.introduced(ctx, k.node.State(), b, []description{gone}))
 		k.logs(want)
 	}
@@ -338,8 +338,8 @@ func TestWhenRegionsTalk(t *testing.T) {
 		due     time.Duration
 		log     string
 	}{
-		{talk{told: []byte("old")}, false, 0, "does not answer"},
-		{talk{}, false, talkEvery, "does not answer"},
+		{talk{told: []byte("old")}, false, 0, "is unreachable"},
+		{talk{}, false, talkEvery, "is unreachable"},
 		{talk{}, true, talkRetry, "is pending"},
 		{talk{failed: "otherwise"}, true, talkRetry, ""},
 		{talk{failed: failure, told: []byte("old")}, false, talkRetry, ""},

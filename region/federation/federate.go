@@ -26,11 +26,11 @@ func (r *Regions) NewToken(ctx context.Context, name string, life time.Duration)
 	}
 	switch {
 	case life < time.Second || life > membership.MaxTokenLife:
-		return "", expires, fmt.Errorf("a token lives for a second to %v", membership.MaxTokenLife)
+		return "", expires, fmt.Errorf("a token's TTL must be between one second and %v", membership.MaxTokenLife)
 	case !arn.ValidRegion(name):
-		return "", expires, fmt.Errorf("%q is no name of a region", name)
+		return "", expires, fmt.Errorf("%q is not a valid region name", name)
 	case name == r.service.Region():
-		return "", expires, errors.New("a region is not federated with itself")
+		return "", expires, errors.New("a region cannot federate with itself")
 	}
 	_, self, err := r.describe(ctx)
 	if err != nil {
@@ -126,7 +126,7 @@ func (r *Regions) exchangeOnce(ctx context.Context, chain [][]byte, request []by
 	}
 	digest := fsm.DigestRegionToken(d.Name, in.Secret)
 	if j := st.JoinToken(digest); j == nil || r.service.Now().UnixMilli() >= j.ExpiresAt {
-		return nil, fmt.Errorf("the token is unknown, expired or used, or not for region %s; 'trent operator region token %s' in region %s makes another",
+		return nil, fmt.Errorf("the token is unknown, expired or used, or not for region %s; create another with 'trent operator region token create %s' in region %s",
 			d.Name, d.Name, r.service.Region())
 	}
 	if err := d.holds(chain); err != nil {
@@ -139,7 +139,7 @@ func (r *Regions) exchangeOnce(ctx context.Context, chain [][]byte, request []by
 		return nil, err
 	}
 	if o := st.OtherRegion(d.Name); o != nil && o.State == fsm.RegionFederated && !bytes.Equal(o.Signing, d.Signing) {
-		return nil, fmt.Errorf("region %s is federated with %s under another signing key: if it was made anew, or restored from before it had one, the other one "+
+		return nil, fmt.Errorf("region %s is federated with %s under another signing key: if it was created again, or restored from before it had one, the other one "+
 			"has to be forgotten first, with 'trent operator region forget %s' in %s", d.Name, r.service.Region(), d.Name, r.service.Region())
 	}
 	if !in.DryRun {
@@ -258,10 +258,10 @@ func (r *Regions) Unfederate(ctx context.Context, name string) error {
 		return err
 	}
 	if keys, _ := st.SharedWith(name); keys > 0 {
-		return heldError{fmt.Errorf("%d multi-Region keys are shared with region %s: delete the replicas first, or, if the region is lost for good, use 'trent operator region forget'", keys, name)}
+		return heldError{fmt.Errorf("%d multi-Region keys are shared with region %s: delete the replicas first, or, if the region is permanently lost, use 'trent operator region forget'", keys, name)}
 	}
 	if o := st.OtherRegion(name); o != nil && o.Follows {
-		return heldError{fmt.Errorf("the identities of region %s are decided here: take that back first with 'trent operator region share %s --stop'", name, name)}
+		return heldError{fmt.Errorf("region %s syncs its identities from here: stop that first with 'trent operator region share %s --stop'", name, name)}
 	}
 	return r.commit(ctx, &fsm.DropRegion{Name: name}, "UnfederateRegion", name)
 }

@@ -313,8 +313,8 @@ func descriptionsAreRefused(t *testing.T, a, b *federated) {
 	}{
 		{"changed after it was signed", "signature is not", forged},
 		{"another region's name", "describes itself as", sign(func(d *description) { d.Name = "eu-west-2" })},
-		{"an earlier life", "earlier life", sign(func(d *description) { d.Incarnation-- })},
-		{"another group in the same life", "earlier life", sign(func(d *description) { d.ClusterID = "cluster-x" })},
+		{"an earlier incarnation", "earlier incarnation", sign(func(d *description) { d.Incarnation-- })},
+		{"another group in the same life", "earlier incarnation", sign(func(d *description) { d.ClusterID = "cluster-x" })},
 		{"no address", "addresses", sign(func(d *description) { d.Addresses = nil })},
 		{"an invalid address", "host:port", sign(func(d *description) { d.Addresses = []string{"nowhere"} })},
 		{"an invalid transport key", "transport key", sign(func(d *description) { d.Transport = d.Signing })},
@@ -552,7 +552,7 @@ func TestSilenceIsLoggedOnce(t *testing.T) {
 func TestRefusedDescriptionsAreLoggedOnce(t *testing.T) {
 	var logged bytes.Buffer
 	r := &Regions{log: slog.New(slog.NewTextHandler(&logged, nil)), refused: map[mesh.Identity]string{}}
-	old, earlier := mesh.Identity{Region: "eu-west-1", Node: "n1"}, errors.New("an earlier life")
+	old, earlier := mesh.Identity{Region: "eu-west-1", Node: "n1"}, errors.New("an earlier incarnation")
 	for _, step := range []struct {
 		from mesh.Identity
 		err  error

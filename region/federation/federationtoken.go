@@ -44,7 +44,7 @@ func (t *federationToken) reveal() (string, error) {
 	return federationTokenPrefix + base64.RawURLEncoding.EncodeToString(b), nil
 }
 
-var errFederationToken = errors.New("this is not a federation token: one begins with \"" + federationTokenPrefix + "\"; copy all of it")
+var errFederationToken = errors.New("this is not a federation token: it must begin with \"" + federationTokenPrefix + "\"; copy all of it")
 
 // parseFederationToken reads the text of a token. The error does not show it.
 func parseFederationToken(text string) (*federationToken, error) {

@@ -73,7 +73,7 @@ func (r *Regions) ForgetRegion(ctx context.Context, name string, dryRun, force b
 		return out, nil
 	}
 	if out.Reachable && !force {
-		return nil, heldError{fmt.Errorf("region %s is reachable: it is not lost. Unfederate it, or, to give up its nodes all the same, use --force", name)}
+		return nil, heldError{fmt.Errorf("region %s is reachable: it is not lost. Use 'trent operator region remove', or --force to give it up anyway", name)}
 	}
 	err = r.commit(ctx, &fsm.ForgetRegion{Name: name, Fence: out.Fence}, "ForgetRegion", name, region.Note{Name: "fence", Value: fmt.Sprint(out.Fence)})
 	return out, err
@@ -211,7 +211,7 @@ func (r *Regions) remind(log *slog.Logger, now time.Time, told map[string]*remin
 		if o.State == fsm.RegionIntroduced {
 			if !m.waiting && now.Sub(m.since) >= remindAfter {
 				m.waiting = true
-				log.Warn("federation: a region was introduced and waits for this operator's consent", "region", o.Name, "by", o.By,
+				log.Warn("federation: a region was introduced and awaits this operator's confirmation", "region", o.Name, "by", o.By,
 					"authority", fingerprint(o.CA), "command", "trent operator region confirm "+o.Name)
 			}
 			continue
@@ -279,7 +279,8 @@ func (r *Regions) hearForgotten(st *fsm.State, by string, all []Forgotten) {
 			continue
 		}
 		if o.Away() {
-			r.log.Warn("federation: another region has forgotten a region with a higher fence than this one; forget it here once more to take over that fence",
+			r.log.Warn("federation: another region forgot a lost region at a later point than this one did; "+
+				"forget it here again so that both ignore the same late changes",
 				"region", f.Region, "by", by, "fence", f.Fence, "command", "trent operator region forget "+f.Region)
 		} else {
 			r.log.Warn("federation: another region has forgotten a region that is federated here; if that is intended, forget it here too",

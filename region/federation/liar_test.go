@@ -259,7 +259,7 @@ func TestBorrowedAuthority(t *testing.T) {
 	borrowed.CA, borrowed.ClusterID = lender.CA, lender.ClusterID
 	refused := func(way string, err error) {
 		t.Helper()
-		if err == nil || !strings.Contains(err.Error(), "under the authority of region "+b.Region) {
+		if err == nil || !strings.Contains(err.Error(), "with the CA of region "+b.Region) {
 			t.Errorf("%s: %v", way, err)
 		}
 	}

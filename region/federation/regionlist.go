@@ -87,8 +87,8 @@ func stateName(s fsm.RegionState) string {
 // not: the region that introduced the two may know only an earlier region of either name.
 func PendingAdvice(here string) []string {
 	return []string{
-		"its operator must still consent: 'trent operator region confirm " + here + "' there",
-		"if that is refused or changes nothing, accept a token from it: 'trent operator region token create " + here + "' there",
+		"its operator must still confirm: 'trent operator region confirm " + here + "' there",
+		"if that is refused or changes nothing, join with a token from it: 'trent operator region token create " + here + "' there",
 	}
 }
 

@@ -221,14 +221,14 @@ func (s *silence) note(log *slog.Logger, err error, now time.Time) {
 	switch {
 	case err == nil:
 		if s.said {
-			log.Info("federation: this region describes itself to the others again")
+			log.Info("federation: this region is publishing its description again")
 		}
 		*s = silence{}
 	case s.since.IsZero():
 		s.since = now
 	case !s.said && now.Sub(s.since) >= remindAfter:
 		s.said = true
-		log.Warn("federation: this region cannot describe itself to the others", "error", err)
+		log.Warn("federation: this region cannot publish its description to its peers", "error", err)
 	}
 }
 
@@ -288,7 +288,7 @@ func (r *Regions) speakTo(ctx context.Context, p mesh.Region, said []byte) {
 			if text != t.failed && ctx.Err() == nil {
 				switch {
 				case !p.Pending:
-					r.log.Info("federation: a region does not answer", "region", p.Name, "error", err)
+					r.log.Info("federation: a region is unreachable", "region", p.Name, "error", err)
 				case t.failed == "": // only once: until it consents, its refusals vary
 					r.log.Info("federation: a region is pending", "region", p.Name, "advice", strings.Join(PendingAdvice(r.service.Region()), "; "), "error", err)
 				}
@@ -300,7 +300,7 @@ func (r *Regions) speakTo(ctx context.Context, p mesh.Region, said []byte) {
 			return
 		}
 		if t.failed != "" {
-			r.log.Info("federation: the region answers again", "region", p.Name)
+			r.log.Info("federation: the region is reachable again", "region", p.Name)
 		}
 		t.failed, t.told, t.hurried = "", said, false
 	})
@@ -415,7 +415,7 @@ func (r *Regions) heard(ctx context.Context, from string, said *hello) error {
 
 // errEarlierLife refuses a group that does not speak for the region any more, or is not in the incarnation that others know.
 func errEarlierLife(st *fsm.State, d *description) error {
-	return fmt.Errorf("this is an earlier life of region %s: stop the cluster that speaks for it, or, to keep that cluster, begin a new incarnation there with "+
+	return fmt.Errorf("this is an earlier incarnation of region %s: stop the cluster that speaks for it, or, to keep that cluster, start a new incarnation there with "+
 		"'trent operator region renew --at-least %d'", d.Name, st.LeastIncarnation(d.Name, d.ClusterID))
 }
 
@@ -471,7 +471,7 @@ func (r *Regions) introduced(ctx context.Context, st *fsm.State, by string, othe
 		if err := r.put(ctx, row, was); err != nil {
 			return err
 		}
-		r.log.Info("federation: a region was introduced and waits for consent", "region", d.Name, "by", by, "authority", fingerprint(d.CA))
+		r.log.Info("federation: a region was introduced and awaits confirmation", "region", d.Name, "by", by, "authority", fingerprint(d.CA))
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func (r *Regions) Renew(ctx context.Context, atLeast uint64) (*Renewal, error) {
 	if err := r.commit(ctx, body, "BeginIncarnation", r.service.Region(), region.Note{Name: "incarnation", Value: fmt.Sprint(next)}); err != nil {
 		return nil, err
 	}
-	r.log.Warn("federation: this region has begun a new incarnation, as its operator ordered", "incarnation", next)
+	r.log.Warn("federation: this region has started a new incarnation at its operator's request", "incarnation", next)
 	out := &Renewal{Region: r.service.Region(), Incarnation: next}
 	if h := st.Home(); h != nil {
 		out.IdentityHome = h.Name

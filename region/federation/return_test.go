@@ -85,7 +85,7 @@ func TestComingBack(t *testing.T) {
 		if _, err := b.Renew(ctx, 0); err != nil {
 			t.Fatal(err)
 		}
-		held(t, accept(b, a), "was forgotten, and comes back")
+		held(t, accept(b, a), "was forgotten, and can return")
 		if a.state(b) != "forgotten" {
 			t.Errorf("one side is %s, the other one has refused", a.state(b))
 		}

@@ -59,7 +59,7 @@ func (r *Regions) say(ctx context.Context, part byte, to string, c mesh.Channel)
 	st := r.node.State()
 	signature, err := r.service.SignRegion(ctx, st, purposeMeeting, meetingStatement(part, r.service.Region(), to, self.Description, c.Binding))
 	if err != nil {
-		return nil, fmt.Errorf("sign what is said in a meeting: %w", err)
+		return nil, fmt.Errorf("sign the reconnection handshake: %w", err)
 	}
 	return json.Marshal(meeting{Self: *self, Signature: signature})
 }
@@ -92,7 +92,7 @@ func (r *Regions) recognize(part byte, message []byte, c mesh.Channel) (*meeting
 	case d.Incarnation < st.LeastIncarnation(d.Name, d.ClusterID):
 		return nil, nil, errEarlierLife(st, d)
 	case o.State == fsm.RegionFederated && d.Incarnation == o.Incarnation && !bytes.Equal(d.CA, o.CA):
-		return nil, nil, fmt.Errorf("region %s has another authority in the same life", d.Name)
+		return nil, nil, fmt.Errorf("region %s has a different CA in the same incarnation", d.Name)
 	}
 	return &m, d, nil
 }
@@ -104,7 +104,7 @@ func (r *Regions) takeMeeting(ctx context.Context, m *meeting, d *description) e
 		return err
 	}
 	if before != nil && !bytes.Equal(before.CA, d.CA) {
-		r.log.Warn("federation: a region has begun a new incarnation under another authority; its signing key vouches for it",
+		r.log.Warn("federation: a region has started a new incarnation with a new CA, verified by its signing key",
 			"region", d.Name, "incarnation", d.Incarnation, "authority", fingerprint(d.CA))
 	}
 	return nil
@@ -164,7 +164,7 @@ func (r *Regions) meetAll(ctx context.Context, region string, t *talk, apart boo
 			defer cancel()
 			err := r.meet(ctx, region, address)
 			if err != nil {
-				r.log.Debug("federation: a restored region was not met", "region", region, "address", address, "error", err)
+				r.log.Debug("federation: could not reconnect with a restored region", "region", region, "address", address, "error", err)
 			}
 			var refused *mesh.RemoteError
 			r.mu.Lock()

@@ -114,7 +114,7 @@ func restoredTogether(t *testing.T, a, b, c *federated, night []*fsm.State) {
 	b3 := b2.restore(night[1], "cluster-b3", "127.0.0.1:0", a3.address())
 	c3 := c.restore(night[2], "cluster-c3", "127.0.0.1:0", a3.address())
 	reunited(t, a3, b3, c3)
-	if err := b2.meet(b2.long(), a3.Region, a3.address()); err == nil || !strings.Contains(err.Error(), "earlier life") {
+	if err := b2.meet(b2.long(), a3.Region, a3.address()); err == nil || !strings.Contains(err.Error(), "earlier incarnation") {
 		t.Errorf("the group of an earlier life was met: %v", err)
 	}
 	if got := a3.info(b3); got.ClusterID != "cluster-b3" {
@@ -206,9 +206,9 @@ func meetingsAreRefused(t *testing.T, a, b, stranger *federated) {
 		{"another signing key, which it names", errStranger.Error(), here, described(stranger, func(d *description) { d.Signing = strangers })},
 		{"another signing key", errStranger.Error(), here, described(stranger, func(*description) {})},
 		{"a region that is not known", errStranger.Error(), here, described(b, func(d *description) { d.Name = "sa-east-1" })},
-		{"an earlier life", "earlier life", here, described(b, func(d *description) { d.Incarnation-- })},
+		{"an earlier incarnation", "earlier incarnation", here, described(b, func(d *description) { d.Incarnation-- })},
 		{"another group", "another cluster", here, described(b, func(d *description) { d.ClusterID = "cluster-x" })},
-		{"another authority in the same life", "in the same life", elsewhere, described(b, func(d *description) { d.CA = authority })},
+		{"a different CA in the same incarnation", "in the same life", elsewhere, described(b, func(d *description) { d.CA = authority })},
 		{"nothing", errStranger.Error(), here, []byte("{}")},
 		{"no message", errStranger.Error(), here, []byte("{")},
 	} {

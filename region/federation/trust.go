@@ -28,7 +28,7 @@ func (r *Regions) TrustRegion(ctx context.Context, name string, trust bool) (*Tr
 	}
 	switch {
 	case o.State != fsm.RegionFederated:
-		return nil, fmt.Errorf("region %s is %s: nothing of it is taken over", name, stateName(o.State))
+		return nil, fmt.Errorf("region %s is %s: nothing is synced from it", name, stateName(o.State))
 	case trust && !st.Unheard():
 		return nil, heldError{fmt.Errorf("this region has not lost anything that region %s could know: only one that was restored trusts another", name)}
 	}

@@ -117,7 +117,7 @@ func TestOneRegionAmongMany(t *testing.T) {
 			t.Errorf("a token for %v: until %v, %v", life, expires, err)
 		}
 	}
-	for name, want := range map[string]string{"": "is no name of a region", a.Region: "not federated with itself"} {
+	for name, want := range map[string]string{"": "is not a valid region name", a.Region: "cannot federate with itself"} {
 		if _, _, err := a.NewToken(ctx, name, 0); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("a token for %q: %v", name, err)
 		}

@@ -259,7 +259,7 @@ func (s Service) ApproveCertificate(ctx context.Context, userARN, id string, dry
 	cert := certificateWithID(u, id)
 	switch {
 	case st.Home() != nil:
-		return nil, errkind.Invalid.New("identities are decided in their home region %s: approve the certificate there", st.Home().Name)
+		return nil, errkind.Invalid.New("identities are managed in their home region %s: approve the certificate there", st.Home().Name)
 	case cert == nil:
 		return nil, errkind.NotFound.New("there is no user %.600q with a certificate %.128q; give the user's ARN", userARN, id)
 	case !cert.Unproven:

@@ -24,7 +24,7 @@ func (m *Members) EnsureAuthority(ctx context.Context) (*fsm.State, error) {
 	now := m.service.Now()
 	cert, key, err := transport.NewAuthority(m.node.Identity().ClusterID, now)
 	if err != nil {
-		return nil, fmt.Errorf("make the certificate authority: %w", err)
+		return nil, fmt.Errorf("make the region's CA: %w", err)
 	}
 	defer clear(key)
 	version := uint32(1)
@@ -33,7 +33,7 @@ func (m *Members) EnsureAuthority(ctx context.Context) (*fsm.State, error) {
 	}
 	sealed, err := envelope.SealSecret(ctx, m.service.DomainPRF(d), region.AuthorityBinding(version), key)
 	if err != nil {
-		return nil, fmt.Errorf("seal the key of the certificate authority: %w", err)
+		return nil, fmt.Errorf("seal the key of the region's CA: %w", err)
 	}
 	body := &fsm.PutAuthority{Authority: fsm.Authority{Version: version, Cert: cert, Domain: d.Version, Key: sealed, CreatedAt: now.UnixMilli()}}
 	// The listeners and the cluster port both ask at the first start, and only one proposal counts.
@@ -75,11 +75,11 @@ func (m *Members) issue(ctx context.Context, id string, request []byte) (c certi
 func (m *Members) openAuthority(ctx context.Context, st *fsm.State, a *fsm.Authority) ([]byte, error) {
 	d := st.DomainKey(a.Domain)
 	if d == nil {
-		return nil, fmt.Errorf("the certificate authority is sealed under domain key version %d, which the region does not have", a.Domain)
+		return nil, fmt.Errorf("the region's CA is sealed under domain key version %d, which the region does not have", a.Domain)
 	}
 	key, err := envelope.OpenSecret(ctx, m.service.DomainPRF(d), region.AuthorityBinding(a.Version), a.Key)
 	if err != nil {
-		return nil, fmt.Errorf("open the key of the certificate authority: %w", err)
+		return nil, fmt.Errorf("open the key of the region's CA: %w", err)
 	}
 	return key, nil
 }

@@ -146,7 +146,7 @@ func (m *Members) planRotation(ctx context.Context, st *fsm.State, in *RotationR
 	}
 	block := func(format string, args ...any) { plan.Blocked = append(plan.Blocked, fmt.Sprintf(format, args...)) }
 	if fsm.Level(fsm.KindBeginRotation) > st.FeatureLevel() {
-		block("a node of the region runs a version that does not know rotations: upgrade all nodes first")
+		block("a node of the region runs a version that does not support rotation: upgrade all nodes first")
 	}
 	if r := st.DomainRotation(); r.Active() {
 		block("a rotation to version %d is under way (%s)", r.To, r.Phase)
@@ -164,7 +164,7 @@ func (m *Members) planRotation(ctx context.Context, st *fsm.State, in *RotationR
 		return plan
 	}
 	if len(plan.Absent) > 0 {
-		block("these nodes do not answer, and their HSMs hold the old versions: bring them back, or remove them: %s", strings.Join(plan.Absent, ", "))
+		block("these nodes are unreachable, and their HSMs hold the old versions: bring them back, or remove them: %s", strings.Join(plan.Absent, ", "))
 	}
 	if len(plan.RecoveryKeys) > 0 && added == nil {
 		block("the old versions are wrapped for recovery keys that must be destroyed with them (%s): give a new recovery key to replace these", strings.Join(plan.RecoveryKeys, ", "))

@@ -177,7 +177,7 @@ func (m *Members) remove(ctx context.Context, id string) error {
 			return err
 		}
 		if err := m.node.StepDown(ctx); err != nil {
-			return fmt.Errorf("give leadership away before the removal: %w", err)
+			return fmt.Errorf("transfer leadership before the removal: %w", err)
 		}
 		return cluster.ErrNotLeader // the next leader removes it
 	}

@@ -172,7 +172,7 @@ func verifyPin(chain []*x509.Certificate, pin [32]byte) error {
 	}
 	sum := sha256.Sum256(chain[1].RawSubjectPublicKeyInfo)
 	if subtle.ConstantTimeCompare(sum[:], pin[:]) != 1 {
-		return errors.New("federation: the other end does not belong to the region that the token is of")
+		return errors.New("federation: the other end does not belong to the region that issued the token")
 	}
 	return VerifyLeaf(chain[0], chain[1])
 }

@@ -133,7 +133,7 @@ func (g *gossip) resolve(a memberlist.Address) (address string, w want, err erro
 	region, node, ok := splitMember(name)
 	m, known := g.members[name]
 	if !ok || !known {
-		return "", w, fmt.Errorf("federation: where %s is reached is not known", a.String())
+		return "", w, fmt.Errorf("federation: the address of %s is unknown", a.String())
 	}
 	if region == g.f.cfg.Region && g.f.cfg.Neighbours != nil {
 		// Inside the region the nodes have a way of their own to each other.
@@ -339,7 +339,7 @@ func (g *gossip) NotifyAlive(n *memberlist.Node) error {
 		return fmt.Errorf("%w: member %q", ErrRefused, n.Name)
 	}
 	if !n.Addr.Equal(place("member", n.Name)) || n.Port != placePort {
-		return fmt.Errorf("federation: the place of member %q is not its own", n.Name)
+		return fmt.Errorf("federation: member %q claims a slot that is not its own", n.Name)
 	}
 	if _, err := decodeMetadata(n.Meta); err != nil {
 		return err

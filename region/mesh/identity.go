@@ -33,7 +33,7 @@ type Identity struct {
 }
 
 // ErrRefused reports a peer that this region is not federated with.
-var ErrRefused = errors.New("federation: the certificate is of no region that this one is federated with")
+var ErrRefused = errors.New("federation: the certificate is not from a federated region")
 
 // directory is all regions whose nodes are known by their certificates, this one first. It does not change.
 type directory struct {
@@ -55,7 +55,7 @@ func newDirectory(own Region, others []Region) (*directory, error) {
 		for _, der := range r.Authorities {
 			a, err := x509.ParseCertificate(der)
 			if err != nil {
-				errs = append(errs, fmt.Errorf("federation: authority of region %s: %w", r.Name, err))
+				errs = append(errs, fmt.Errorf("federation: CA of region %s: %w", r.Name, err))
 				continue
 			}
 			p.roots.AddCert(a)
@@ -97,7 +97,7 @@ func (d *directory) identify(chain []*x509.Certificate, now time.Time) (Identity
 		}
 		id := Identity{Region: p.Name, ClusterID: cluster, Node: node, Current: cluster == p.ClusterID && !p.Pending}
 		if p.Name == d.own && !id.Current {
-			return Identity{}, fmt.Errorf("%w: it names cluster %s under this region's own authority", ErrRefused, cluster)
+			return Identity{}, fmt.Errorf("%w: it names cluster %s under this region's own CA", ErrRefused, cluster)
 		}
 		return id, nil
 	}

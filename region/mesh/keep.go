@@ -79,7 +79,7 @@ func (f *Mesh) pool() *gossip {
 	case g == nil && wanted:
 		g, err := newGossip(f)
 		if err != nil {
-			f.log.Error("federation: the pool of nodes could not be started", "error", err)
+			f.log.Error("federation: gossip between regions could not be started", "error", err)
 			return nil
 		}
 		f.gossip.Store(g)

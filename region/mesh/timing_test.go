@@ -262,7 +262,7 @@ func TestPoolFollowsTheNodes(t *testing.T) {
 			is(t, want, address, w, err == nil)
 		}
 		_, err := g.DialAddressTimeout(memberlist.Address{Addr: "x:1", Name: "there.x"}, time.Second)
-		is(t, "federation: where there.x (x:1) is reached is not known", err)
+		is(t, "federation: the address of there.x (x:1) is unknown", err)
 		for size, good := range map[int]bool{0: false, 1: true, maxPacket: true, maxPacket + 1: false} {
 			_, err := g.WriteTo(make([]byte, size), "x:1")
 			is(t, fmt.Sprint(size, good), size, err == nil)

@@ -37,7 +37,7 @@ func TestHeirGivesWayToNewerVersions(t *testing.T) {
 		t.Helper()
 		log.Reset()
 		keys := e.unopposed(t.Context(), st, append(st.Shared(), fsm.KeyRef{Account: account, ID: "none"}))
-		is(t, want, len(keys), e.unasked.Load() != nil, strings.Count(log.String(), "\n"), strings.Count(log.String(), "does not take over"))
+		is(t, want, len(keys), e.unasked.Load() != nil, strings.Count(log.String(), "\n"), strings.Count(log.String(), "will not become the primary"))
 	}
 	d := st.Doc(st.Key(account, st.Shared()[0].ID))
 	there.answer = func(r *request) *answer { a := agrees(r); a.Docs = []fsm.KeyDoc{*d}; return a }
@@ -82,7 +82,7 @@ func TestNothingIsToldBeforeItIsSigned(t *testing.T) {
 	for turn := 1; turn <= 3; turn++ { // the signature, the command, the read after it
 		f.turn = turn
 		_, err := e.tellAnswer(ctx, st, regionThere, &request{Keys: []fsm.KeyRef{keys[0], keys[0]}})
-		is(t, "the region cannot sign what it has to tell now 0", err, f.turn)
+		is(t, "the region cannot sign its key updates now 0", err, f.turn)
 	}
 	is(t, "false 1", e.failed[cannotSign].since.IsZero(), len(e.changed))
 	st, f.turn = l.State(), 1
@@ -110,7 +110,7 @@ func TestWhichIncarnationIsAdmitted(t *testing.T) {
 	}
 	f.turn = 0
 	_, err := e.admit(t.Context(), regionThere, life)
-	is(t, "region us-east-1 has begun a new incarnation; this one has no say any more", err)
+	is(t, "region us-east-1 has started a new incarnation; requests from the old one are ignored", err)
 	_, err = e.admit(t.Context(), regionThere, 1e15)
 	is(t, "incarnation 1000000000000000 of region us-east-1 is refused: check the clocks of both regions", err)
 	_, err = e.serve(t.Context(), l.State(), regionThere, &request{Kind: kindPoke})
@@ -170,12 +170,12 @@ func TestWhatAFollowerRefusesAndRecords(t *testing.T) {
 	life = 8
 	pull("2 " + changes)
 	life = 6
-	pull("2 region eu-west-1 answered from an earlier life")
+	pull("2 region eu-west-1 answered from an earlier incarnation")
 	life, tell.Full, tell.Position = 7, true, 1
-	pull("3 the identities of region eu-west-1 were not taken over: the home is known in a later state")
+	pull("3 the identities of region eu-west-1 were not synced: the home is known in a later state")
 	home.peers = []link.Peer{{Region: followed, LastContact: time.Now()}}
 	_, _, _, err = e.Decide(t.Context(), followed, nil)
-	is(t, "true", strings.Contains(fmt.Sprint(err), "it was last heard"))
+	is(t, "true", strings.Contains(fmt.Sprint(err), "last contact"))
 	_, err = l.Propose(t.Context(), command(l.State(), &fsm.ReleaseHome{Home: followed}))
 	is(t, "<nil>", err)
 	pull("4 <nil>")
@@ -196,6 +196,6 @@ func TestLostHomeIsLoggedOnce(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*lasts+time.Millisecond)
 		defer cancel()
 		e.followHome(ctx)
-		is(t, "1 1", strings.Count(log.String(), "cannot follow their home"), strings.Count(log.String(), "in step with their home again"))
+		is(t, "1 1", strings.Count(log.String(), "cannot sync with their home"), strings.Count(log.String(), "in sync with their home again"))
 	})
 }

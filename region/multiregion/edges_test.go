@@ -100,7 +100,7 @@ func TestWhatARegionDoesNotServe(t *testing.T) {
 	}
 	nonce := make([]byte, nonceSize)
 	for kind, want := range map[kind]string{
-		kindAsk: "answers no questions", kindPassOn: "serves no requests", kindSessions: "hands out no session keys", kindIdentities: "out of bounds",
+		kindAsk: "answers no questions", kindPassOn: "does not accept forwarded requests", kindSessions: "hands out no session keys", kindIdentities: "out of bounds",
 		kindDecide: "not the home", 99: "kind 99, which this version does not know",
 	} {
 		if got := ask(request{Kind: kind, Nonce: nonce}); !strings.Contains(got, want) {

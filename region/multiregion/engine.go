@@ -190,7 +190,7 @@ func (e *Engine) Run(ctx context.Context) {
 	for n, all, due := 0, true, true; ; {
 		st := e.cfg.Cluster.State()
 		reborn := e.reborn(ctx, st) // then this region has no identity yet
-		e.report(ctx, "multi-Region keys: the region cannot begin to sign what it tells others of its keys", "", e.beginSigning(ctx, st))
+		e.report(ctx, "multi-Region keys: the region cannot start signing its key updates", "", e.beginSigning(ctx, st))
 		e.unsigned.Wake()
 		for _, name := range st.FederatedRegions() {
 			if reborn {
@@ -203,8 +203,8 @@ func (e *Engine) Run(ctx context.Context) {
 		}
 		e.announce(st)
 		waits.note(e.log, st)
-		e.report(ctx, "multi-Region keys: what is due in their sets cannot be done", "", e.tend(ctx, seen, all, due))
-		e.report(ctx, "sessions: the region has not got the session key that it needs", "", e.keepSessions(ctx, st))
+		e.report(ctx, "multi-Region keys: pending changes to related keys cannot be applied", "", e.tend(ctx, seen, all, due))
+		e.report(ctx, "sessions: the region is missing a session key", "", e.keepSessions(ctx, st))
 		select {
 		case <-ctx.Done():
 			return
@@ -364,10 +364,10 @@ func (e *Engine) report(ctx context.Context, text, region string, err error) {
 		about = []any{"region", region}
 	}
 	if fails {
-		e.log.Warn(text+"; this is tried again", append(about, "error", err)...)
+		e.log.Warn(text+"; retrying", append(about, "error", err)...)
 	}
 	if over {
-		e.log.Info(text+": this is over", about...)
+		e.log.Info(text+": resolved", about...)
 	}
 }
 
@@ -381,10 +381,10 @@ func (e *Engine) note(ctx context.Context, region string, err error) {
 	fails, over := p.failed.note(err, time.Now())
 	p.Unlock()
 	if over {
-		e.log.Info("multi-Region keys: in step with the region again", "region", region)
+		e.log.Info("multi-Region keys: in sync with the region again", "region", region)
 	}
 	if fails {
-		e.log.Warn("multi-Region keys: cannot synchronize with the region; this is tried again without end", "region", region, "error", err)
+		e.log.Warn("multi-Region keys: cannot synchronize with the region; retrying until it works", "region", region, "error", err)
 	}
 }
 
@@ -462,7 +462,7 @@ func (e *Engine) PassOn(ctx context.Context, region string, signed []byte) ([]by
 func (e *Engine) outOfReach(region string) error {
 	for _, p := range e.cfg.Link.Peers() {
 		if p.Region == region && !p.Reachable && !p.LastContact.IsZero() {
-			return fmt.Errorf("%w (%s): it was last heard %v ago", link.ErrUnreachable, region, time.Since(p.LastContact).Round(time.Second))
+			return fmt.Errorf("%w (%s): last contact %v ago", link.ErrUnreachable, region, time.Since(p.LastContact).Round(time.Second))
 		}
 	}
 	return nil

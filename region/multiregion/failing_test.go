@@ -42,14 +42,14 @@ func TestLastingFailureIsLoggedOnce(t *testing.T) {
 		e := New(Config{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 		for range 3600 {
 			for _, region := range []string{"eu-west-1", "us-east-1"} {
-				e.report(t.Context(), "cannot hand out material", region, errors.New("the HSM is away"))
+				e.report(t.Context(), "cannot send key material", region, errors.New("the HSM is away"))
 			}
 			time.Sleep(time.Second)
 		}
 		if n := strings.Count(logged.String(), "level=WARN"); n != 2 || !strings.Contains(logged.String(), "region=eu-west-1 error=") {
 			t.Errorf("%d warnings, such as %.300s", n, &logged)
 		}
-		e.report(t.Context(), "cannot hand out material", "eu-west-1", nil)
+		e.report(t.Context(), "cannot send key material", "eu-west-1", nil)
 		if n := strings.Count(logged.String(), "level=INFO"); n != 1 {
 			t.Errorf("it is over, which is said %d times", n)
 		}

@@ -104,7 +104,7 @@ func (e *Engine) askIdentities(ctx context.Context, st *fsm.State, region string
 	}
 	o := e.cfg.Cluster.State().OtherRegion(region)
 	if o == nil || a.Incarnation < o.Incarnation {
-		return nil, nil, fmt.Errorf("region %s answered from an earlier life", region)
+		return nil, nil, fmt.Errorf("region %s answered from an earlier incarnation", region)
 	}
 	t, err := decodeTold(a.Told)
 	if err != nil {
@@ -150,10 +150,10 @@ func (e *Engine) followHome(ctx context.Context) {
 			if ctx.Err() == nil {
 				fails, over := failed.note(err, time.Now())
 				if over {
-					e.log.Info("identities: in step with their home again", "home", home)
+					e.log.Info("identities: in sync with their home again", "home", home)
 				}
 				if fails {
-					e.log.Warn("identities: cannot follow their home; trying again until it works", "home", home, "error", err)
+					e.log.Warn("identities: cannot sync with their home; retrying until it works", "home", home, "error", err)
 				}
 			}
 		}
@@ -221,7 +221,7 @@ func (e *Engine) takeIdentities(ctx context.Context, h *fsm.HomeRegion, f *fetch
 			return err
 		}
 		if res.Code != fsm.OK {
-			return fmt.Errorf("the identities of region %s were not taken over: %s", c.Home, res.Detail)
+			return fmt.Errorf("the identities of region %s were not synced: %s", c.Home, res.Detail)
 		}
 	}
 	return nil

@@ -95,10 +95,10 @@ func (e *Engine) adopts(region string, follows, asks bool) bool {
 // tellIdentities answers with what has changed after a position, or with everything.
 func (e *Engine) tellIdentities(ctx context.Context, st *fsm.State, from string, r *request) (*answer, error) {
 	if h := st.Home(); h != nil {
-		return nil, fmt.Errorf("the identities of region %s are decided in region %s: that is the one to follow", st.Region().Name, h.Name)
+		return nil, fmt.Errorf("the identities of region %s are managed in region %s: use that one as the home", st.Region().Name, h.Name)
 	}
 	if !st.OtherRegion(from).Allowed {
-		return nil, fmt.Errorf("region %s has not let region %s have its identities: its operator allows that with 'trent operator region share %s'", st.Region().Name, from, from)
+		return nil, fmt.Errorf("region %s has not shared its identities with region %s: its operator allows that with 'trent operator region share %s'", st.Region().Name, from, from)
 	}
 	if e.cfg.Identities == nil || len(r.Nonce) != nonceSize {
 		return nil, errors.New("a request out of bounds")
@@ -196,10 +196,10 @@ func (e *Engine) sealTold(ctx context.Context, st *fsm.State, from string, nonce
 		return err
 	}()
 	if err != nil || sign { // an answer without a signature needs no HSM, and says nothing of it
-		e.report(ctx, "identities: cannot send them to a region that follows", from, err)
+		e.report(ctx, "identities: cannot send them to a follower region", from, err)
 	}
 	if err != nil {
-		return errors.New("the region cannot hand out its identities now")
+		return errors.New("the region cannot send its identities now")
 	}
 	return nil
 }

@@ -116,7 +116,7 @@ func TestWhenAFollowerCompares(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 65500*time.Millisecond)
 		defer cancel()
 		e.follow(ctx, regionThere)
-		is(t, "[0 1 2 4 8 16 31 59] 1 1", compared, strings.Count(logged.String(), "cannot synchronize"), strings.Count(logged.String(), "in step"))
+		is(t, "[0 1 2 4 8 16 31 59] 1 1", compared, strings.Count(logged.String(), "cannot synchronize"), strings.Count(logged.String(), "in sync"))
 		s := e.Status()[1]
 		is(t, "500ms 500ms", s.Behind, time.Since(s.LastContact))
 

@@ -167,7 +167,7 @@ type incomplete struct {
 }
 
 func (i *incomplete) Error() string {
-	return fmt.Sprintf("%d keys are not taken over: %v", i.n, i.cause)
+	return fmt.Sprintf("%d keys are not synced: %v", i.n, i.cause)
 }
 func (i *incomplete) Unwrap() error { return i.cause }
 
@@ -487,7 +487,7 @@ func (e *Engine) sync(ctx context.Context, region string, incarnation uint64, do
 			return nil
 		}
 	}
-	return fmt.Errorf("keys shared with region %s change all the time", region)
+	return fmt.Errorf("keys shared with region %s keep changing during the sync", region)
 }
 
 // plan is the command that takes over what has an effect on this node's state.

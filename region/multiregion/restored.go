@@ -17,13 +17,13 @@ func (a *awaiting) note(log *slog.Logger, st *fsm.State) {
 	switch {
 	case !notify.Changed(&a.said, unheard):
 	case unheard && st.Region().Whole == st.Region().Restored:
-		log.Warn("multi-Region keys: this region was federated again with one that may lead some of its keys by now: it is the primary of nothing until "+
-			"it has heard everything from that one", "waits-for", strings.Join(unheardOf(st), ", "))
+		log.Warn("multi-Region keys: this region was federated again with one that may now be the primary of some "+
+			"keys: it is the primary of no key until it has synced with that region", "waits-for", strings.Join(unheardOf(st), ", "))
 	case unheard:
-		log.Warn("multi-Region keys: this region was restored from an older state: until it has heard everything from the other regions it is the "+
-			"primary of nothing, and keys that it shares with them encrypt nothing", "waits-for", strings.Join(unheardOf(st), ", "))
+		log.Warn("multi-Region keys: this region was restored from an older state: "+
+			"until it has synced with all peers it is the primary of no key, and shared keys only decrypt here", "waits-for", strings.Join(unheardOf(st), ", "))
 	default:
-		log.Info("multi-Region keys: this region has heard everything from the other regions: it takes part as before")
+		log.Info("multi-Region keys: this region has synced with all peers and is fully operational")
 	}
 }
 

@@ -51,7 +51,7 @@ func TestRestoredRegionSaysWhatItWaitsFor(t *testing.T) {
 		Name: again.Name, ClusterID: again.ClusterID, Incarnation: again.Incarnation, CA: again.CA, Transport: again.Transport, Mechanism: again.Mechanism,
 		Signing: again.Signing, State: fsm.RegionFederated,
 	}})
-	says("again with one that may lead some of its keys by now")
+	says("again with one that may now be the primary of some keys")
 	hear(again.Name)
 	says("level=INFO")
 }

@@ -70,7 +70,7 @@ func TestWhoHasNoReplica(t *testing.T) {
 		{request{Kind: kindPull}, ""},
 		{request{Kind: kindCompare, Buckets: make([]uint64, bucketCount)}, ""},
 		{request{Kind: kindTell, Keys: known}, ""},
-		{request{Kind: kindIdentities, Nonce: make([]byte, nonceSize), Home: "eu-west-1"}, "has not let region sa-east-1 have its identities"},
+		{request{Kind: kindIdentities, Nonce: make([]byte, nonceSize), Home: "eu-west-1"}, "has not shared its identities with region sa-east-1"},
 		{request{Kind: kindDecide, Question: []byte("{}"), Home: "eu-west-1"}, "may not have the identities"},
 	} {
 		c.r.Version, c.r.Incarnation = version, 7

@@ -50,7 +50,7 @@ func (e *Engine) admit(ctx context.Context, from string, incarnation uint64) (*f
 		case st.Region() == nil || st.Region().Reborn || o == nil || o.State != fsm.RegionFederated:
 			return nil, errors.New("the regions are not federated")
 		case incarnation < o.Incarnation:
-			return nil, fmt.Errorf("region %s has begun a new incarnation; this one has no say any more", from)
+			return nil, fmt.Errorf("region %s has started a new incarnation; requests from the old one are ignored", from)
 		case incarnation == o.Incarnation:
 			return st, nil
 		case known:
@@ -81,9 +81,9 @@ func (e *Engine) serve(ctx context.Context, st *fsm.State, from string, r *reque
 		return e.tellAnswer(ctx, st, from, r)
 	case kindMaterials:
 		b, err := e.cfg.Materials.HandOut(ctx, st, st.OtherRegion(from), r.Nonce, r.Wanted, r.Shared)
-		e.report(ctx, "multi-Region keys: cannot hand out material", from, err)
+		e.report(ctx, "multi-Region keys: cannot send key material", from, err)
 		if err != nil {
-			return nil, errors.New("the region cannot hand out the material now")
+			return nil, errors.New("the region cannot send the key material now")
 		}
 		return &answer{Bundle: b}, nil
 	case kindSessions:
@@ -91,14 +91,14 @@ func (e *Engine) serve(ctx context.Context, st *fsm.State, from string, r *reque
 			return nil, errors.New("the region hands out no session keys")
 		}
 		b, err := e.cfg.Sessions.HandOutSessionKeys(ctx, st, st.OtherRegion(from), r.Nonce)
-		e.report(ctx, "sessions: cannot hand out session keys", from, err)
+		e.report(ctx, "sessions: cannot send session keys", from, err)
 		if err != nil {
-			return nil, errors.New("the region cannot hand out its session keys now")
+			return nil, errors.New("the region cannot send its session keys now")
 		}
 		return &answer{SessionBundle: b}, nil
 	case kindPassOn:
 		if e.cfg.PassOn == nil {
-			return nil, errors.New("the region serves no requests that others have received")
+			return nil, errors.New("the region does not accept forwarded requests")
 		}
 		reply, err := e.cfg.PassOn(ctx, from, r.Question)
 		return &answer{Reply: reply}, err
@@ -291,7 +291,7 @@ func (e *Engine) tellAnswer(ctx context.Context, st *fsm.State, from string, r *
 	keys := r.Keys
 	if len(r.Docs) > 0 {
 		if err := e.take(ctx, from, r.Incarnation, r.Docs); err != nil {
-			e.log.Info("multi-Region keys: what the region told cannot be taken over yet", "region", from, "error", err)
+			e.log.Info("multi-Region keys: the peer's changes cannot be applied yet", "region", from, "error", err)
 		}
 		for i := range r.Docs {
 			keys = append(keys, fsm.KeyRef{Account: r.Docs[i].Account, ID: r.Docs[i].ID})

@@ -34,7 +34,7 @@ func (e *Engine) beginSigning(ctx context.Context, st *fsm.State) error {
 	return nil
 }
 
-const cannotSign = "multi-Region keys: the region cannot sign what it has to tell others of its keys"
+const cannotSign = "multi-Region keys: the region cannot sign its key updates"
 
 // signSets signs what this region has made of sets, as it changes, until ctx ends.
 func (e *Engine) signSets(ctx context.Context) {
@@ -136,10 +136,10 @@ func (e *Engine) signed(ctx context.Context, st *fsm.State, refs []fsm.KeyRef) (
 		}
 		if err != nil {
 			e.report(ctx, cannotSign, "", err)
-			return nil, errors.New("the region cannot sign what it has to tell now")
+			return nil, errors.New("the region cannot sign its key updates now")
 		}
 	}
-	return nil, errors.New("the keys change all the time")
+	return nil, errors.New("the keys keep changing")
 }
 
 // prove returns what counts here of a region's documents: what is signed. While not all nodes of this region know signatures its state
@@ -170,6 +170,6 @@ func (e *Engine) prove(st *fsm.State, region string, incarnation uint64, docs []
 type doubt struct{ region, id string }
 
 func (d *doubt) Error() string {
-	return fmt.Sprintf("region %s tells a newer version of key %s, which is not signed by who had the say here: if it is right, have it trusted with "+
+	return fmt.Sprintf("region %s reports a newer version of key %s that no primary known here has signed: if that region is right, trust it with "+
 		"'trent operator region trust %s'", d.region, d.id, d.region)
 }

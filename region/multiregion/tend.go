@@ -167,12 +167,13 @@ func (e *Engine) unopposed(ctx context.Context, st *fsm.State, keys []fsm.KeyRef
 		return true
 	})
 	if len(elsewhere) > 0 {
-		e.log.Info("multi-Region keys: this region leaves keys that have lost their primary to another one, whose incarnation began earlier",
+		e.log.Info("multi-Region keys: another region, whose incarnation is older, will become the primary of the keys that lost theirs",
 			"keys", len(elsewhere), "first", elsewhere[0].ID, "region", left[elsewhere[0]])
 	}
 	if len(doubted) > 0 {
-		e.log.Warn("multi-Region keys: this region does not take over keys that have lost their primary, since another region tells of newer versions "+
-			"without proof; a new incarnation asks you whether to trust that region",
+		e.log.Warn("multi-Region keys: this region will not become the primary of keys that lost theirs, "+
+			"because a peer reports newer versions without a signature; "+
+			"start a new incarnation to decide whether to trust that peer",
 			"keys", len(doubted), "first", doubted[0].ID, "command", "trent operator region renew")
 	}
 	return keys
@@ -195,7 +196,7 @@ func (e *Engine) askAgain(ctx context.Context, ref fsm.KeyRef) {
 // quietly logs an error of something that is retried anyway.
 func (e *Engine) quietly(ctx context.Context, err error) {
 	if ctx.Err() == nil && err != nil {
-		e.log.Debug("multi-Region keys: a region on which something waits did not answer", "error", err)
+		e.log.Debug("multi-Region keys: a pending change is waiting for an unreachable region", "error", err)
 	}
 }
 

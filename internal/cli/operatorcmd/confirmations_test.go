@@ -47,7 +47,7 @@ func TestTwoPersons(t *testing.T) {
 		t.Fatalf("one operator ends the rule: %v", err)
 	}
 	id := "act-" + strings.Trim(strings.SplitN(err.Error(), "confirm act-", 2)[1], "'")
-	if _, err := s.Trent(ann, annSecret, "operator", "confirmations", "confirm", id); err == nil || !strings.Contains(err.Error(), "only a named operator") {
+	if _, err := s.Trent(ann, annSecret, "operator", "confirmations", "confirm", id); err == nil || !strings.Contains(err.Error(), "requires a named operator") {
 		t.Errorf("ann confirms what she has asked for: %v", err)
 	}
 	if _, err := s.Trent(s.ID, s.Secret, "operator", "confirmations", "confirm", id); err == nil {

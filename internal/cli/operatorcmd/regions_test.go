@@ -57,8 +57,8 @@ func TestRegionsSayWhoHasToForget(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"sa-east-1: its operator must still consent: 'trent operator region confirm ap-south-1' there\n" +
-			"sa-east-1: if that is refused or changes nothing, accept a token from it: 'trent operator region token create ap-south-1' there\n" +
+		"sa-east-1: its operator must still confirm: 'trent operator region confirm ap-south-1' there\n" +
+			"sa-east-1: if that is refused or changes nothing, join with a token from it: 'trent operator region token create ap-south-1' there\n" +
 			"sa-east-1: until then it may refuse connections: refused\n",
 		"must also be forgotten in eu-west-1: 'trent operator region forget us-east-1' there",
 		"forgotten by eu-west-1; if that is intended, 'trent operator region forget us-west-2'",
