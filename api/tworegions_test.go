@@ -200,10 +200,10 @@ func TestForwardingToTheHome(t *testing.T) {
 
 	// Identities that are too old prove nobody, at any door.
 	l.service = region.New(region.Config{Partition: "aws", Region: "us-east-1", Cluster: l, HSM: l.hsm, MaxIdentityStaleness: time.Hour})
-	call("ListUsers", "answer 503.*has not heard")
+	call("ListUsers", "answer 503.*has not synced")
 	s = l.traced(c, api.Config{})
 	const bearer = "GET /?Version=2011-06-15&Action=AssumeRoleWithWebIdentity&RoleSessionName=s1&WebIdentityToken=token&RoleArn=arn:aws:iam::" + owner + ":role/r"
-	c.hold(t, l.handle(s.Handler(), nil, "", bearer, ""), "answer 503", "has not heard")
+	c.hold(t, l.handle(s.Handler(), nil, "", bearer, ""), "answer 503", "has not synced")
 	_, err = s.AnswerRegion(t.Context(), "eu-west-1", testutil.Must(json.Marshal(rootAsks("CreateKey", replicaID)))(t))
 	fmt.Fprintln(&c.text, "ends", err)
 	c.hold(t, httptest.NewRecorder(), "ends the question could not be decided", "identity_max_staleness")

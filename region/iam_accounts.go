@@ -30,7 +30,7 @@ type NewAccount struct {
 
 // ErrAccountID reports an id that no account can have, ErrAccountExists an account that exists already.
 var (
-	ErrAccountID     = errkind.Invalid.New("an account ID must have 12 digits")
+	ErrAccountID     = errkind.Invalid.New("the id of an account has 12 digits")
 	ErrAccountExists = errkind.Conflict.New("the account exists already; 'trent operator recover root-credentials' gives it new root credentials")
 )
 

@@ -99,7 +99,8 @@ type actAnswer struct {
 	Sealed []byte `json:"sealed,omitempty"`
 }
 
-// actErrors are the errors of acts that callers tell apart.
+// actErrors are the errors of acts that callers tell apart. Regions of different versions match them
+// by their text, so it must not change.
 var actErrors = []error{ErrAccountID, ErrAccountExists, ErrServiceName, ErrNoService, ErrServiceKeys}
 
 // askHome asks the home to perform an act and reads its result, if there is one.

@@ -33,7 +33,7 @@ type ServiceAccessKey struct {
 // ErrServiceName reports a name that no service can have, ErrNoService one that is not registered, ErrServiceKeys a service with as many
 // access keys as it can have.
 var (
-	ErrServiceName = errkind.Invalid.New("the name of a service must consist of lower-case letters and digits, in parts joined by '.' or '-', have at most 64 bytes, and not end with the region")
+	ErrServiceName = errkind.Invalid.New("the name of a service is made of lower-case letters and digits, in parts joined by '.' or '-', at most 64 bytes, and does not end with the region")
 	ErrNoService   = errkind.NotFound.New("no service of this name is registered")
 	ErrServiceKeys = errkind.Conflict.New("the service has %d access keys already; delete it, or one of them, first", fsm.MaxAccessKeys)
 )
