@@ -92,7 +92,8 @@ export function usageCards(KeyId) {
    * @param {(name: string) => Node} name
    */
   const top = (caption, list, name) => (/** @type {Usage} */ u) => [ranking(caption, (u[list] ?? []).slice(0, 6).map((c) => [name(c.Name), c]), 'No calls.'),
-    list !== 'Operations' && h('small', null, `${u.Approximate ? 'At least these calls' : 'Calls'} since ${time(Math.floor((u.Points[0]?.Time ?? now() / 1000) / day) * day)}`)];
+    list !== 'Operations' && h('small', null, u.Approximate ? 'At least these calls since ' : 'Calls since ',
+      time(Math.floor((u.Points[0]?.Time ?? now() / 1000) / day) * day))];
   const views = [(/** @type {Usage} */ u) => [gapNotice(u.Gaps), histogram(u, zoomTo(KeyId ? { key: KeyId } : {}))],
     KeyId ? top('Operations', 'Operations', own) : top('Busiest keys', 'Keys', keyLink), top('Callers', 'Callers', principalLink)];
   const places = views.map(() => h('div'));
