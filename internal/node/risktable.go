@@ -20,7 +20,7 @@ var riskTable = []risk{
 	{"seal_fails", ofNode, (*Node).sealFails,
 		"Do not restart it. 'trent operator nodes' has the cause; 'trent operator seal change' reseals the token."},
 	{"no_recent_backup", ofAllNodes, (*Node).noRecentBackup,
-		"Give at least one node a backup block. If one has it, its log says why saving fails."},
+		"Give at least one node a backup block. If one has it, its log says why saving or uploading fails."},
 	{"backup_not_shipped", ofAllNodes, (*Node).backupNotShipped,
 		"Set command in a node's backup block to a program that copies its last argument to another site. If one is set, the node's log says why it fails."},
 	{"dead_voter", ofRegion, (*Node).deadVoters,

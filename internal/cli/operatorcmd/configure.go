@@ -66,7 +66,11 @@ func (c *configFlags) hasNode() (bool, error) {
 	if err != nil {
 		return false, nil //nolint:nilerr // the flags may supply what it lacks; otherwise load reports it
 	}
-	return setup.Done(cfg)
+	done, err := setup.Done(cfg)
+	if errors.Is(err, fs.ErrPermission) {
+		err = fmt.Errorf("%w; run this command as root", err)
+	}
+	return done, err
 }
 
 // load returns the configuration. If flags change it, it tests the result as the node's user and
