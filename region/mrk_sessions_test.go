@@ -205,7 +205,7 @@ func (f *regionsLab) forgedSessions(t *testing.T) {
 
 		{"issued later", with(asRoot, func(s *Session) { s.Issued, s.Expires = now.Add(7*time.Minute), now.Add(time.Hour) }), false},
 		{"too long", with(asRoot, func(s *Session) { s.Expires = now.Add(36*time.Hour + time.Millisecond) }), false},
-		{"retrying until it works", with(asRoot, func(s *Session) { s.Expires = time.UnixMilli(1<<63 - 1) }), false},
+		{"without end", with(asRoot, func(s *Session) { s.Expires = time.UnixMilli(1<<63 - 1) }), false},
 		{"longer than numbers are", with(asRoot, func(s *Session) { s.Issued, s.Expires = time.UnixMilli(-1<<62), time.UnixMilli(1<<62+1) }), false},
 		{"over before it begins", with(asRoot, func(s *Session) { s.Expires = now.Add(-time.Hour) }), false},
 		{"a role session of the root user", of(PrincipalRoleSession, RootPrincipal, ann), false},

@@ -52,7 +52,7 @@ func TestExitCodes(t *testing.T) {
 		{"audit bogus", exit.CodeUsage, "bogus"},
 		{"operator bogus", exit.CodeUsage, "bogus"},
 		{"operator region token revoke ID", exit.CodeUsage, "did you mean withdraw?"},
-		{"operator join", exit.CodeUsage, `"via" not set`},
+		{"operator join", exit.CodeUsage, "exactly one of --token and --token-file"},
 		{"dev extra", exit.CodeUsage, "extra"},
 		{"dev --nope", exit.CodeUsage, "nope"},
 		{"dev --listen nowhere --data " + dir, exit.CodeUsage, "host:port"},

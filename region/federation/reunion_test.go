@@ -208,7 +208,7 @@ func meetingsAreRefused(t *testing.T, a, b, stranger *federated) {
 		{"a region that is not known", errStranger.Error(), here, described(b, func(d *description) { d.Name = "sa-east-1" })},
 		{"an earlier incarnation", "earlier incarnation", here, described(b, func(d *description) { d.Incarnation-- })},
 		{"another group", "another cluster", here, described(b, func(d *description) { d.ClusterID = "cluster-x" })},
-		{"a different CA in the same incarnation", "in the same life", elsewhere, described(b, func(d *description) { d.CA = authority })},
+		{"another CA in the same incarnation", "different CA in the same incarnation", elsewhere, described(b, func(d *description) { d.CA = authority })},
 		{"nothing", errStranger.Error(), here, []byte("{}")},
 		{"no message", errStranger.Error(), here, []byte("{")},
 	} {

@@ -86,5 +86,5 @@ func waitingAct(ctx context.Context, f *admin.Flags, given string) (string, erro
 	for _, a := range all {
 		ids = append(ids, a.ID)
 	}
-	return idOf(given, "acts", "act-", ids)
+	return idOf(given, "requests", "act-", ids)
 }

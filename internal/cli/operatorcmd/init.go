@@ -60,7 +60,7 @@ func initCommand() *cobra.Command {
 	}
 	c.add(cmd)
 	f, o := cmd.Flags(), &c.options
-	f.StringVar(&o.Region, "region", "", "the region's name, for good (default: the configuration's, or eu-central-1)")
+	f.StringVar(&o.Region, "region", "", "the region's permanent name (default: the configuration's, or eu-central-1)")
 	f.StringVar(&o.Account, "account", "", "the first account's 12 digits (default: the configuration's, or 111122223333)")
 	f.StringSliceVar(&o.TLSNames, "tls-name", nil, "a further name for the API's certificate, such as the load balancer's; repeatable")
 	f.StringSliceVar(&o.TrustedProxies, "trusted-proxy", nil, "address or network of a load balancer that sends the PROXY protocol; repeatable")

@@ -48,7 +48,7 @@ func TestPrintRegions(t *testing.T) {
 	for _, want := range []string{
 		"REGION ", "us-east-1       self ", "30h0m ago", "accepted", "100000 (27h47m)", authority, "1796020305243",
 		"us-east-1: identities are synced from ap-southeast-2 and 100000s old\n", "ap-southeast-2: it does not answer\n", "ap-southeast-2: it syncs its identities from this region\n",
-		"eu-west-1: introduced by ap-southeast-2; consent with 'trent operator region confirm eu-west-1'\n",
+		"eu-west-1: introduced by ap-southeast-2; accept it with 'trent operator region confirm eu-west-1'\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, &out)
