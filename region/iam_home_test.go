@@ -60,7 +60,7 @@ func (f *regionsLab) inStep() {
 // newIdentity makes a user or role without permissions and returns its unique id.
 func (f *regionsLab) newIdentity(region string, i fsm.Identity) string {
 	f.t.Helper()
-	id, err := f.labs[region].service.NewUniqueID(f.t.Context(), IdentityKinds[i.Type].Prefix)
+	id, err := f.labs[region].service.NewUniqueID(f.t.Context(), IdentityKindOf(i.Type).Prefix)
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -73,7 +73,7 @@ func (s *Service) createOwnRole(ctx context.Context, st *fsm.State, account, ser
 	}
 	now := s.Now()
 	role := LinkedRole(account, service, ownRoles[service], now.UnixMilli())
-	if role.ID, err = s.NewUniqueID(ctx, IdentityKinds[role.Type].Prefix); err != nil {
+	if role.ID, err = s.NewUniqueID(ctx, IdentityKindOf(role.Type).Prefix); err != nil {
 		return err
 	}
 	return s.ProposeOperator(ctx, st, &fsm.PutIdentity{Identity: role}, OperatorEvent{

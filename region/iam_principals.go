@@ -38,18 +38,25 @@ type IdentityKind struct {
 	Quota                   string
 }
 
-// IdentityKinds are the kinds by type.
+// IdentityKinds are the kinds of users, groups and roles.
 var IdentityKinds = [...]IdentityKind{
 	fsm.IdentityUser:  {"User", "user", "AIDA", 2048, "PoliciesPerUser"},
 	fsm.IdentityGroup: {"Group", "group", "AGPA", 5120, "PoliciesPerGroup"},
 	fsm.IdentityRole:  {"Role", "role", "AROA", 10240, "PoliciesPerRole"},
+}
 
-	fsm.IdentityProfile: {Title: "InstanceProfile", Resource: "instance-profile", Prefix: "AIPA"},
+// IdentityKindOf is the kind of a type. Instance profiles are not in IdentityKinds, whose length is
+// part of a released type.
+func IdentityKindOf(t fsm.IdentityType) IdentityKind {
+	if t == fsm.IdentityProfile {
+		return IdentityKind{Title: "InstanceProfile", Resource: "instance-profile", Prefix: "AIPA"}
+	}
+	return IdentityKinds[t]
 }
 
 // IdentityARN is the ARN of a user, group or role.
 func (s *Service) IdentityARN(i *fsm.Identity) string {
-	return s.IAMARN(i.Account, IdentityKinds[i.Type].Resource+i.Path+i.Name)
+	return s.IAMARN(i.Account, IdentityKindOf(i.Type).Resource+i.Path+i.Name)
 }
 
 // PolicyARN is the ARN of a customer managed policy.

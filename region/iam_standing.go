@@ -95,7 +95,7 @@ func (d *Standing) all(yield func(*StandingPolicy) bool) {
 
 func (d *Standing) add(s *Service, st *fsm.State, i *fsm.Identity) {
 	for _, p := range i.Inline {
-		d.Policies = append(d.Policies, StandingPolicy{Name: IdentityKinds[i.Type].Resource + "/" + i.Name + "/" + p.Name, Document: p.Document})
+		d.Policies = append(d.Policies, StandingPolicy{Name: IdentityKindOf(i.Type).Resource + "/" + i.Name + "/" + p.Name, Document: p.Document})
 	}
 	for _, ref := range i.Attached {
 		d.Policies = append(d.Policies, s.standingPolicy(st, ref))

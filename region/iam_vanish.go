@@ -81,7 +81,7 @@ func (s *Service) vanishes(st *fsm.State, ref fsm.IdentityRef) Vanishing {
 		}
 	case fsm.TableIdentities:
 		if i := st.Identity(ref.Name); i != nil {
-			return Vanishing{Kind: IdentityKinds[i.Type].Resource, Name: s.IdentityARN(i)}
+			return Vanishing{Kind: IdentityKindOf(i.Type).Resource, Name: s.IdentityARN(i)}
 		}
 	case fsm.TableProviders:
 		return Vanishing{Kind: "identity provider", Name: s.IAMARN(ref.Account, "oidc-provider/"+ref.Name)}

@@ -77,7 +77,7 @@ func (s *study) bearsOn(q *question, e *event) bool {
 		if i == nil || i.Type == fsm.IdentityGroup && e.parameter("userName") != "" { // another member came or left
 			return false
 		}
-		kind := region.IdentityKinds[i.Type]
+		kind := region.IdentityKindOf(i.Type)
 		return strings.EqualFold(e.parameter(kind.Resource+"Name"), i.Name) || strings.EqualFold(e.parameter("new"+kind.Title+"Name"), i.Name)
 	})
 }

@@ -43,7 +43,7 @@ func AttachPolicy[N Named[N]](s Service, ctx context.Context, c *region.Call, in
 	case attached:
 		return &region.None{}, nil
 	case len(i.Attached) >= maxAttached:
-		return nil, iamfault.LimitExceeded("Cannot exceed quota for %s: %d", region.IdentityKinds[i.Type].Quota, maxAttached)
+		return nil, iamfault.LimitExceeded("Cannot exceed quota for %s: %d", region.IdentityKindOf(i.Type).Quota, maxAttached)
 	}
 	return s.changeIdentity(ctx, c, i, func(n *fsm.Identity) { n.Attached = slices.Insert(slices.Clone(n.Attached), at, ref) })
 }

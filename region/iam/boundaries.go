@@ -49,7 +49,7 @@ func DeleteBoundary[N Named[N]](s Service, ctx context.Context, c *region.Call, 
 		return nil, err
 	}
 	if i.Boundary == "" {
-		return nil, iamfault.NoSuchEntity("%s %s does not have a permissions boundary.", region.IdentityKinds[i.Type].Title, i.Name)
+		return nil, iamfault.NoSuchEntity("%s %s does not have a permissions boundary.", region.IdentityKindOf(i.Type).Title, i.Name)
 	}
 	return s.changeIdentity(ctx, c, i, func(n *fsm.Identity) { n.Boundary = "" })
 }

@@ -37,7 +37,7 @@ func resolveIdentity(r *region.Resolver, of fsm.IdentityType, name string, cond 
 	if t.Identity = r.Call.State.IdentityNamed(me, of, name); t.Identity != nil {
 		t.ARN = r.Service.IdentityARN(t.Identity)
 	} else {
-		t.ARN = r.Service.IAMARN(me, region.IdentityKinds[of].Resource+"/"+name)
+		t.ARN = r.Service.IAMARN(me, region.IdentityKindOf(of).Resource+"/"+name)
 	}
 	if r.Bounded && t.Identity != nil && t.Identity.Boundary != "" {
 		in := region.IAMConditions{}
@@ -93,7 +93,7 @@ func noIdentity(of fsm.IdentityType, name string) error {
 	if of == fsm.IdentityProfile {
 		return iamfault.NoSuchEntity("Instance Profile %s cannot be found.", name)
 	}
-	return iamfault.NoSuchEntity("The %s with name %s cannot be found.", region.IdentityKinds[of].Resource, name)
+	return iamfault.NoSuchEntity("The %s with name %s cannot be found.", region.IdentityKindOf(of).Resource, name)
 }
 
 // putIdentity proposes an identity's row in the place of the one that the call saw, nil for a new one.
@@ -131,7 +131,7 @@ func nameFree(c *region.Call, of fsm.IdentityType, name string, self *fsm.Identi
 		if of == fsm.IdentityProfile {
 			return iamfault.EntityAlreadyExists("Instance Profile %s already exists.", name)
 		}
-		return iamfault.EntityAlreadyExists("%s with name %s already exists.", region.IdentityKinds[of].Title, name)
+		return iamfault.EntityAlreadyExists("%s with name %s already exists.", region.IdentityKindOf(of).Title, name)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func PutInlinePolicy[N Named[N]](s Service, ctx context.Context, c *region.Call,
 	for _, p := range next {
 		size, bytes = size+policySize(p.Document), bytes+len(p.Document)
 	}
-	if k := region.IdentityKinds[i.Type]; size > k.InlineLimit || bytes > maxDocuments {
+	if k := region.IdentityKindOf(i.Type); size > k.InlineLimit || bytes > maxDocuments {
 		return nil, iamfault.LimitExceeded("Maximum policy size of %d bytes exceeded for %s %s", k.InlineLimit, k.Resource, i.Name)
 	}
 	if _, err := checkPolicy(c, in.PolicyDocument, policy.IdentityPolicy); err != nil {
@@ -72,7 +72,7 @@ func (in *InlinePolicyInput[N]) find(c *region.Call) (*fsm.Identity, int, error)
 	}
 	at, found := findInline(i, in.PolicyName)
 	if !found {
-		return nil, 0, iamfault.NoSuchEntity("The %s policy with name %s cannot be found.", region.IdentityKinds[i.Type].Resource, in.PolicyName)
+		return nil, 0, iamfault.NoSuchEntity("The %s policy with name %s cannot be found.", region.IdentityKindOf(i.Type).Resource, in.PolicyName)
 	}
 	return i, at, nil
 }

@@ -259,7 +259,7 @@ func (s Service) ListEntitiesForPolicy(_ context.Context, c *region.Call, in *Li
 }
 
 func (in *ListEntitiesForPolicyInput) wants(i *fsm.Identity, ref string) bool {
-	if !strings.HasPrefix(i.Path, in.PathPrefix) || in.EntityFilter.Set && in.EntityFilter.Value != region.IdentityKinds[i.Type].Title {
+	if !strings.HasPrefix(i.Path, in.PathPrefix) || in.EntityFilter.Set && in.EntityFilter.Value != region.IdentityKindOf(i.Type).Title {
 		return false
 	}
 	_, attached := slices.BinarySearch(i.Attached, ref)

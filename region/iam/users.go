@@ -50,7 +50,7 @@ func (in *CreateUserInput) Resolve(r *region.Resolver) error {
 // resolveNew adds the targets of an operation that makes a user or role. The boundary is the one that it is to have.
 func resolveNew(r *region.Resolver, of fsm.IdentityType, path, name string, boundary shape.Opt[string], tags []region.IAMTag) error {
 	cond := region.Conditions{RequestTags: requestTags(tags), IAM: &region.IAMConditions{PermissionsBoundary: boundary.Value}}
-	return resolveMade(r, region.IdentityKinds[of].Resource+path+name, "iam:Tag"+region.IdentityKinds[of].Title, cond)
+	return resolveMade(r, region.IdentityKindOf(of).Resource+path+name, "iam:Tag"+region.IdentityKindOf(of).Title, cond)
 }
 
 // UserOutput holds one user.
@@ -88,7 +88,7 @@ func (s Service) fillIdentity(ctx context.Context, c *region.Call, i *fsm.Identi
 			return err
 		}
 	}
-	i.ID, err = s.NewUniqueID(ctx, region.IdentityKinds[i.Type].Prefix)
+	i.ID, err = s.NewUniqueID(ctx, region.IdentityKindOf(i.Type).Prefix)
 	return err
 }
 
@@ -214,7 +214,7 @@ func resolveRenamed(r *region.Resolver, of fsm.IdentityType, name string, path, 
 		return err
 	}
 	if i := r.Call.Targets[0].Identity; i != nil && (path.Set || next.Set) {
-		return resolveNamed(r, region.IdentityKinds[of].Resource+path.Or(i.Path)+next.Or(i.Name), region.Conditions{})
+		return resolveNamed(r, region.IdentityKindOf(of).Resource+path.Or(i.Path)+next.Or(i.Name), region.Conditions{})
 	}
 	return nil
 }
