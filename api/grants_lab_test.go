@@ -94,8 +94,9 @@ func newGrantLabIn(t testing.TB, name string) *grantLab {
 	t.Cleanup(func() { _ = l.node.Close() })
 	l.service = region.New(region.Config{
 		Partition: "aws", Region: name, Cluster: l, HSM: l.hsm, BuiltIn: api.BuiltInPolicies("aws"),
-		Record:      func(ev region.InternalEvent) []byte { return api.InternalRecord(name, ev) },
-		Attestation: enclaves().roots,
+		Record:         func(ev region.InternalEvent) []byte { return api.InternalRecord(name, ev) },
+		RecordOperator: func(ev region.OperatorEvent) []byte { return api.OperatorRecord(name, ev) },
+		Attestation:    enclaves().roots,
 	})
 	l.initialize()
 	l.server = api.NewServer(api.Config{Service: l.service, Audit: l})

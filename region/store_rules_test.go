@@ -163,6 +163,21 @@ func (l *stillLab) clusterStore(name, cluster, anchor, password string) (*Create
 	})
 }
 
+// TestRoleOfClusterStores: a store is made even if the role of KMS cannot be, and the next store brings the role.
+func TestRoleOfClusterStores(t *testing.T) {
+	l, s, _ := newStillLab(t)
+	s.cfg.Clusters = map[string]*HSMCluster{"a": scriptedCluster("a", "1", 0, "x", "y"), "b": scriptedCluster("b", "2", 0, "x", "y")}
+	has := func() bool {
+		return l.State().IdentityNamed(labAccount, fsm.IdentityRole, ownRoles[keyStoreService]) != nil
+	}
+	l.proxyStore("external", fsm.StoreDisconnected)
+	l.failing = l.calls + 2 // the store is the first change
+	l.is(only(l.clusterStore("a", "a", "anchor", "password")), nil)
+	l.same(has(), false)
+	l.is(only(l.clusterStore("b", "b", "anchor", "password")), nil)
+	l.same(has(), true)
+}
+
 // TestRulesOfClusterStores: a store in an HSM cluster, from its creation to the deletion of its key.
 func TestRulesOfClusterStores(t *testing.T) {
 	l, s, ctx := newStillLab(t)
@@ -171,6 +186,7 @@ func TestRulesOfClusterStores(t *testing.T) {
 		"a": scriptedCluster("a", "1", 0, "x", "y"), "copy": good, "empty": scriptedCluster("empty", "1", 0), "small": scriptedCluster("small", "2", 0, "x"), "foreign": {},
 	}
 	l.proxyStore("taken", fsm.StoreDisconnected)
+	l.is(s.createOwnRole(ctx, l.State(), labAccount, keyStoreService, origin{}), nil) // its steps may fail unnoticed
 	var made *CreateCustomKeyStoreOutput
 	create := func() (err error) { made, err = l.clusterStore("a", "a", "anchor", "password"); return err }
 	l.everyStep(create)
