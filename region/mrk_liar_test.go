@@ -282,11 +282,15 @@ func TestLiarIsFoundOut(t *testing.T) {
 		"replicas need no consent": {false, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := newAmongLiars(t, missing.consents, missing.sign)
-			for range 100 { // without checks of signatures, one message in 2,000 does harm
-				if found := a.lies(a.some(200)); len(found) > 0 {
-					t.Logf("found: %.300s", found[0])
-					return
+			// Without checks of signatures, one message in 2,000 does harm. That depends on which messages
+			// the liar has happened to overhear, so a fruitless search begins again with new regions.
+			for range 8 {
+				a := newAmongLiars(t, missing.consents, missing.sign)
+				for range 30 {
+					if found := a.lies(a.some(200)); len(found) > 0 {
+						t.Logf("found: %.300s", found[0])
+						return
+					}
 				}
 			}
 			t.Error("the liar brings nothing about")
