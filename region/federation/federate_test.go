@@ -318,7 +318,7 @@ func descriptionsAreRefused(t *testing.T, a, b *federated) {
 		{"no address", "addresses", sign(func(d *description) { d.Addresses = nil })},
 		{"an invalid address", "host:port", sign(func(d *description) { d.Addresses = []string{"nowhere"} })},
 		{"an invalid transport key", "transport key", sign(func(d *description) { d.Transport = d.Signing })},
-		{"an invalid authority", "authority", sign(func(d *description) { d.CA = []byte{1} })},
+		{"an invalid authority", "CA certificate cannot be used", sign(func(d *description) { d.CA = []byte{1} })},
 	} {
 		if err := a.heard(ctx, b.Region, bad.said); err == nil || !strings.Contains(err.Error(), bad.want) {
 			t.Errorf("%s: %v, want %q", bad.what, err, bad.want)
