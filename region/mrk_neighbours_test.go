@@ -158,7 +158,10 @@ func TestAnswersOfOtherRegions(t *testing.T) {
 	part.Rows.Accounts, last.Part = []fsm.Account{{ID: labAccount, CreatedAt: 1}}, 1
 	n.identities = []*fsm.SyncIdentities{&part, &last}
 	l.same(sure(s.AdoptHome(ctx, abroad, true, false)), &HomeChange{
-		abroad, 1, []Vanishing{{"root access key", rootKey, "the root user of account " + labAccount}}, map[string]int{"root access key": 1}, true,
+		abroad, 1, []Vanishing{
+			{"root access key", rootKey, "the root user of account " + labAccount},
+			{"role", s.IAMARN(labAccount, "role/aws-service-role/"+multiRegionService+"/"+ownRoles[multiRegionService]), ""},
+		}, map[string]int{"root access key": 1, "role": 1}, true,
 	}, s.IdentityStaleness(l.State()), time.Duration(0))
 	l.is(s.awaitHome(ctx, abroad, 1, 1), "another home")
 	l.everyStep(func() error { return only(s.AdoptHome(ctx, abroad, false, true)) })
