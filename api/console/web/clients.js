@@ -77,8 +77,11 @@ async function identityIn(form, name) {
  * @param {string} arn of the user
  * @param {string} id of the certificate
  */
-export const approval = (arn, id) => command('It works once an operator has compared its SHA-256 with the appliance’s, and run',
-  `trent operator approve-certificate '${arn.replaceAll("'", "'\\''")}' ${id}`);
+export function approval(arn, id) {
+  const user = `'${arn.replaceAll("'", "'\\''")}'`;
+  return command('It works once an operator has compared its SHA-256 with the appliance’s, and run',
+    `trent operator approve-certificate ${user} ${id}`);
+}
 
 /**
  * Enrols a KMIP client, or gives one a further certificate.
