@@ -30,7 +30,7 @@ func (b *bench) distantHSM(ctx context.Context) error {
 		return nil
 	}
 	library := filepath.Join(b.dir, "distant.so")
-	cc := exec.CommandContext(ctx, "cc", "-shared", "-fPIC", "-o", library, "-x", "c", "-", "-ldl") //nolint:gosec // its own directory
+	cc := exec.CommandContext(ctx, "cc", "-shared", "-fPIC", "-o", library, "-x", "c", "-", "-ldl")
 	cc.Stdin = strings.NewReader(distantSource)
 	if out, err := cc.CombinedOutput(); err != nil {
 		return fmt.Errorf("cc: %w: %s", err, out)

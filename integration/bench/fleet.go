@@ -38,12 +38,12 @@ func (s fleetSize) String() string {
 
 func (s fleetSize) drawKey() int {
 	if s.skewed {
-		return int(math.Pow(float64(s.keys+1), mathrand.Float64())) - 1 //nolint:gosec // no secret
+		return int(math.Pow(float64(s.keys+1), mathrand.Float64())) - 1
 	}
 	return drawBelow(s.keys)
 }
 
-func drawBelow(n int) int { return mathrand.IntN(n) } //nolint:gosec // no secret
+func drawBelow(n int) int { return mathrand.IntN(n) }
 
 // drawOperation gives 60 % Decrypt, 30 % GenerateDataKey and 10 % Encrypt.
 func drawOperation() string {

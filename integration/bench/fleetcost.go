@@ -179,7 +179,7 @@ func (b *bench) auditRow(ctx context.Context, t *table, size fleetSize, ceiling 
 func segmentSizes(name string) (text []byte, segment, beside float64, err error) {
 	files, _ := filepath.Glob(name + ".*") // a valid pattern
 	for _, file := range files {
-		content, err := os.ReadFile(file) //nolint:gosec // a node of this program has written it
+		content, err := os.ReadFile(file)
 		if err != nil {
 			return nil, 0, 0, err
 		}

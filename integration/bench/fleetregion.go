@@ -68,7 +68,7 @@ func (b *bench) startFleet(ctx context.Context, size fleetSize, s settings) (_ *
 	}
 	var f filled
 	file := filepath.Join(r.dir, "fleet.json")
-	kept, err := os.ReadFile(file) //nolint:gosec // this program has written it
+	kept, err := os.ReadFile(file)
 	switch {
 	case err == nil:
 		if err = json.Unmarshal(kept, &f); err == nil {

@@ -40,7 +40,6 @@ func (b *bench) startVault(ctx context.Context) (*vault, error) {
 	if err != nil {
 		return nil, err
 	}
-	//nolint:gosec // the program that -vault names
 	cmd := exec.CommandContext(ctx, b.vault, "server", "-dev-tls", "-dev-tls-cert-dir="+dir, "-dev-no-store-token",
 		"-dev-root-token-id="+vaultRoot, "-dev-listen-address="+address, "-log-level=error")
 	cmd.Env = []string{"CHECKPOINT_DISABLE=1", "AWS_EC2_METADATA_DISABLED=true", "HOME=" + dir}
@@ -142,7 +141,7 @@ func (b *bench) vaultAPI(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = trent.stop() }()
-	env, err := os.ReadFile(filepath.Join(data, "env.sh")) //nolint:gosec // the node has just written it
+	env, err := os.ReadFile(filepath.Join(data, "env.sh"))
 	token := vaultTokenLine.FindSubmatch(env)
 	if token == nil {
 		return errors.Join(err, errors.New("env.sh of trent dev --vault has no VAULT_TOKEN"))

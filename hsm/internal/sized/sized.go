@@ -1,6 +1,8 @@
 // Package sized calls C_Sign and C_WrapKey with a buffer of its own. The PKCS#11 binding always asks
 // the library for the length first. That is one more round trip to an HSM on a network, and NSS's
 // softoken answers it too short for AES key wrap with padding.
+//
+//nolint:gosec // C takes pointers
 package sized
 
 /*
