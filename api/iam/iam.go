@@ -83,7 +83,7 @@ func operations() []*query.Operation {
 		query.Define(query.Row{Name: "ListGroupsForUser", Request: []string{"UserName", "Marker", "MaxItems"}}, service.ListGroupsForUser),
 		query.Define(query.Row{Name: "ListInstanceProfileTags", Request: []string{"InstanceProfileName", "Marker", "MaxItems"}}, iam.ListIdentityTags[iam.OfProfile]),
 		query.Define(query.Row{Name: "ListInstanceProfiles", Request: []string{"PathPrefix", "Marker", "MaxItems"}}, service.ListProfiles),
-		query.Define(query.Row{Name: "ListInstanceProfilesForRole", Request: []string{"RoleName", "Marker", "MaxItems"}}, service.ListInstanceProfilesForRole),
+		query.Define(query.Row{Name: "ListInstanceProfilesForRole", Request: []string{"RoleName", "Marker", "MaxItems"}}, service.ListProfilesOfRole),
 		query.Define(query.Row{Name: "ListMFADevices", Request: []string{"UserName", "Marker", "MaxItems"}}, service.ListMFADevices),
 		query.Define(query.Row{Name: "ListOpenIDConnectProviderTags", Request: []string{"OpenIDConnectProviderArn", "Marker", "MaxItems"}}, service.ListProviderTags),
 		query.Define(query.Row{Name: "ListOpenIDConnectProviders"}, service.ListProviders),

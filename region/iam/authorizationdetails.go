@@ -54,7 +54,8 @@ type RoleDetail struct {
 	ARN                      string            `wire:"Arn"`
 	CreateDate               time.Time         `wire:"CreateDate"`
 	AssumeRolePolicyDocument Document          `wire:"AssumeRolePolicyDocument"`
-	InstanceProfileList      []InstanceProfile `wire:"InstanceProfileList"`
+	InstanceProfileList      []Empty           `wire:"-"` // always empty; programs written against release 0.2.0 may name it
+	InstanceProfiles         []InstanceProfile `wire:"InstanceProfileList"`
 	RolePolicyList           []PolicyDetail    `wire:"RolePolicyList"`
 	AttachedManagedPolicies  []AttachedPolicy  `wire:"AttachedManagedPolicies"`
 	PermissionsBoundary      *AttachedBoundary `wire:"PermissionsBoundary"`
@@ -192,7 +193,7 @@ func (s Service) addDetail(c *region.Call, out *AuthorizationDetails, d *detail)
 			shown.Roles[0].AssumeRolePolicyDocument = "" // it stands beside them, and a role can have a thousand
 			profiles = append(profiles, shown)
 		}
-		out.RoleDetailList = append(out.RoleDetailList, RoleDetail{i.Path, i.Name, i.ID, s.IdentityARN(i), instant(i.CreatedAt), trust, profiles, inline, attached, s.boundary(c.State, i), showTags(i.Tags)})
+		out.RoleDetailList = append(out.RoleDetailList, RoleDetail{i.Path, i.Name, i.ID, s.IdentityARN(i), instant(i.CreatedAt), trust, nil, profiles, inline, attached, s.boundary(c.State, i), showTags(i.Tags)})
 	}
 }
 

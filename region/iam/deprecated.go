@@ -38,3 +38,22 @@ type ServiceSpecificCredentialsOutput struct {
 func (s Service) ListServiceSpecificCredentials(_ context.Context, c *region.Call, in *ServiceSpecificCredentialsInput) (*ServiceSpecificCredentialsOutput, error) {
 	return &ServiceSpecificCredentialsOutput{ServiceSpecificCredentials: []Empty{}}, noneOf(c, in.Of.UserName, in.Of.Marker)
 }
+
+// InstanceProfilesOutput lists no instance profiles.
+//
+// Deprecated: use [ProfilesOutput].
+type InstanceProfilesOutput struct {
+	InstanceProfiles []Empty           `wire:"InstanceProfiles"`
+	IsTruncated      bool              `wire:"IsTruncated"`
+	Marker           shape.Opt[string] `wire:"Marker"`
+}
+
+// ListInstanceProfilesForRole returns an empty list.
+//
+// Deprecated: use [Service.ListProfilesOfRole].
+func (s Service) ListInstanceProfilesForRole(ctx context.Context, c *region.Call, in *PageInput[OfRole]) (*InstanceProfilesOutput, error) {
+	if _, err := s.ListProfilesOfRole(ctx, c, in); err != nil {
+		return nil, err
+	}
+	return &InstanceProfilesOutput{InstanceProfiles: []Empty{}}, nil
+}

@@ -189,8 +189,8 @@ func (s Service) RemoveRoleFromProfile(ctx context.Context, c *region.Call, in *
 	return s.changeIdentity(ctx, c, i, func(n *fsm.Identity) { n.Groups = nil })
 }
 
-// InstanceProfilesOutput is a page of instance profiles.
-type InstanceProfilesOutput struct {
+// ProfilesOutput is a page of instance profiles.
+type ProfilesOutput struct {
 	InstanceProfiles []InstanceProfile `wire:"InstanceProfiles"`
 	IsTruncated      bool              `wire:"IsTruncated"`
 	Marker           shape.Opt[string] `wire:"Marker"`
@@ -205,7 +205,7 @@ func (p InstanceProfile) AnswerSize() (n int) {
 }
 
 // profilePage fills a page from rows, which yields the instance profiles after a name.
-func (s Service) profilePage(c *region.Call, filter string, p page, rows func(after string) iter.Seq[*fsm.Identity]) (*InstanceProfilesOutput, error) {
+func (s Service) profilePage(c *region.Call, filter string, p page, rows func(after string) iter.Seq[*fsm.Identity]) (*ProfilesOutput, error) {
 	after, err := c.OpenMarker(filter, p.marker)
 	if err != nil {
 		return nil, err
@@ -213,7 +213,7 @@ func (s Service) profilePage(c *region.Call, filter string, p page, rows func(af
 	shown := func(yield func(InstanceProfile) bool) {
 		rows(after)(func(i *fsm.Identity) bool { return yield(s.profile(c.State, i)) })
 	}
-	out := &InstanceProfilesOutput{InstanceProfiles: []InstanceProfile{}}
+	out := &ProfilesOutput{InstanceProfiles: []InstanceProfile{}}
 	out.Marker, out.IsTruncated = region.FillPage(c, filter, shown, p.limit(), func(p InstanceProfile) string {
 		out.InstanceProfiles = append(out.InstanceProfiles, p)
 		return p.InstanceProfileName
@@ -230,7 +230,7 @@ func (in *ListProfilesInput) Resolve(r *region.Resolver) error {
 }
 
 // ListProfiles lists the account's instance profiles by name.
-func (s Service) ListProfiles(_ context.Context, c *region.Call, in *ListProfilesInput) (*InstanceProfilesOutput, error) {
+func (s Service) ListProfiles(_ context.Context, c *region.Call, in *ListProfilesInput) (*ProfilesOutput, error) {
 	return s.profilePage(c, in.PathPrefix, page{in.Marker, in.MaxItems}, func(after string) iter.Seq[*fsm.Identity] {
 		return under(c.State.Identities(c.Caller.Account, fsm.IdentityProfile, after), in.PathPrefix)
 	})
@@ -254,8 +254,8 @@ func profilesOf(c *region.Call, role *fsm.Identity, after string) iter.Seq[*fsm.
 	}
 }
 
-// ListInstanceProfilesForRole lists the instance profiles that have a role.
-func (s Service) ListInstanceProfilesForRole(_ context.Context, c *region.Call, in *PageInput[OfRole]) (*InstanceProfilesOutput, error) {
+// ListProfilesOfRole lists the instance profiles that have a role.
+func (s Service) ListProfilesOfRole(_ context.Context, c *region.Call, in *PageInput[OfRole]) (*ProfilesOutput, error) {
 	role, err := find(c, in.Of)
 	if err != nil {
 		return nil, err
