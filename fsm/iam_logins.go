@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
-	"sort"
 	"strings"
 )
 
@@ -106,10 +105,16 @@ func (l *Login) byExpiry(prefix []byte) []byte {
 func (v *view) countLogins(index string, prefix []byte) int {
 	tree := v.tables.indexes[schema().place(tableLogins, index)]
 	rank := func(bound string) int {
-		return sort.Search(tree.Len(), func(i int) bool {
-			key, _, _ := tree.GetAt(i)
-			return key >= bound
-		})
+		low, high := 0, tree.Len()
+		for low < high {
+			middle := (low + high) / 2
+			if key, _, _ := tree.GetAt(middle); key < bound {
+				low = middle + 1
+			} else {
+				high = middle
+			}
+		}
+		return low
 	}
 	return rank(string(prefix)+"\xff") - rank(string(prefix)) // no time begins with 0xff
 }

@@ -75,8 +75,11 @@ func TestRegionsAreUpgradedOneByOne(t *testing.T) {
 		t.Logf("%s: %d keys", stage.name, len(led[a])+len(led[b]))
 	}
 	for _, r := range []*regionOf{a, b} {
-		if log := r.nodes[0].log.String(); strings.Contains(log, "cannot synchronize") || strings.Contains(log, "region trust") {
-			t.Errorf("%s had trouble with the other one", r.name)
+		for line := range strings.Lines(r.nodes[0].log.String()) {
+			restarting := strings.Contains(line, "the region cannot be reached") && strings.Contains(line, "connection refused")
+			if strings.Contains(line, "cannot synchronize") && !restarting || strings.Contains(line, "region trust") {
+				t.Errorf("%s had trouble with the other one: %s", r.name, line)
+			}
 		}
 	}
 }
