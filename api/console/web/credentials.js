@@ -31,8 +31,11 @@ const lastUseOfKey = (AccessKeyId) => later(() => optional(iam('GetAccessKeyLast
  */
 const lastRecord = (AccessKeyId, created) => later(() => optional(
   audit('TrentAudit.SearchEvents', { AccessKeyId, StartTime: millis(created) / 1000, MaxResults: 1 }).then(({ Events, NextToken, Gaps }) =>
-    (Events?.length ? relative(JSON.parse(Events[0]).eventTime) : NextToken || Gaps?.length ? 'not in the records searched' : 'never'))
-    .catch((error) => (error.code === 'NotFoundException' ? 'none on record' : Promise.reject(error))),
+    (Events?.length ? relative(JSON.parse(Events[0]).eventTime) : NextToken || Gaps?.length ? 'not in the records searched' : 'never'),
+  (error) => {
+    if (error.code !== 'NotFoundException') throw error;
+    return 'none on record';
+  }),
   'cloudtrail:LookupEvents'));
 
 /**
