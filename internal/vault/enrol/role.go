@@ -33,6 +33,8 @@ func (e *Client) EnrolRole(ctx context.Context, c *iamclient.Client, l Login) (s
 	switch account, name := vault.SplitLoginMount(cmp.Or(l.Mount, "jwt")); {
 	case account != "" || name == "":
 		err = fmt.Errorf("%q cannot be the name of a login mount", l.Mount)
+	case slices.Contains(l.Subjects, ""):
+		err = errors.New("a --subject is empty")
 	case l.Issuer == "" || len(l.Subjects) == 0 || len(e.Mounts)+len(e.Keys) == 0 || e.Days != 0:
 		err = errors.New("a role needs --issuer, --subject, and --kv or --transit; it has no --days")
 	}
@@ -87,7 +89,8 @@ func (l *Login) mount(ctx context.Context, c *iamclient.Client) (*iamclient.Prov
 	}
 	i := slices.IndexFunc(all, func(p iamclient.ProviderDetail) bool { return "https://"+p.URL == l.Issuer })
 	if i < 0 {
-		return nil, "", fmt.Errorf("the account has no provider for %s: register it with 'aws iam create-open-id-connect-provider'", l.Issuer)
+		return nil, "", fmt.Errorf("the account has no provider with exactly the URL %q: 'trent iam providers' lists them, "+
+			"and 'aws iam create-open-id-connect-provider' registers one", l.Issuer)
 	}
 	p, have := &all[i], mountOf(all[i])
 	name := cmp.Or(l.Mount, have, "jwt")
