@@ -125,7 +125,7 @@ func (p *pinning) pin(ctx context.Context, c *enrol.Client, out io.Writer) (err 
 	}
 	cert := p.identity.Certificate
 	err = terminal.Say(out, "user         %s\nkeyring      %s\ncertificate  %s, valid until %s\nSHA-256      %s\n\nEnter these in the client:\n\n"+
-		"  server       %s\n  authority    %s\n  certificate  %s\n  private key  %s\n",
+		"  server       %s\n  CA           %s\n  certificate  %s\n  private key  %s\n",
 		c.ARN, c.Keyring, pinned.ID, cert.NotAfter.UTC().Format(time.DateOnly), clientcert.Fingerprint(cert.Raw),
 		p.server, cmp.Or(p.caFile, "that of the listener's certificate"), p.certificate, cmp.Or(p.key, "its own"))
 	if err == nil && !pinned.Works() {
