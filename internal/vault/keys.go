@@ -214,11 +214,15 @@ func configureKey(x *exchange) (plan, error) {
 		return plan{}, err
 	}
 	x.refuseSettings()
-	x.params.number("min_encryption_version") // only the latest version encrypts anyway
+	oldest, _ := x.params.number("min_encryption_version") // only the latest version encrypts anyway
 	if n, _ := x.params.number("min_decryption_version"); n > 1 {
 		return plan{}, invalid("min_decryption_version is not supported: KMS's Decrypt would still open older versions")
 	}
 	switch allow := x.params.flag("deletion_allowed"); {
+	case oldest > latest(k):
+		p := x.kms("DescribeKey", &region.DescribeKeyInput{KeyID: alias}, nil)
+		p.check = invalid("min_encryption_version is above the latest version, %d", latest(k))
+		return p, nil
 	case x.params.raw("deletion_allowed") == nil:
 		return x.kms("DescribeKey", &region.DescribeKeyInput{KeyID: alias}, nil), nil
 	case allow:

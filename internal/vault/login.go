@@ -68,7 +68,8 @@ func (x *exchange) decodeLogin() error {
 		role, secret = "role", "jwt"
 		x.route.event = "AssumeRoleWithWebIdentity"
 	}
-	x.given.role, x.given.secret = x.params.text(role), x.params.text(secret)
+	// Vault's command sends a file, as in jwt=@token, with its last line break.
+	x.given.role, x.given.secret = strings.TrimSpace(x.params.text(role)), strings.TrimSpace(x.params.text(secret))
 	if x.given.role == "" || x.given.secret == "" {
 		x.params.fail(invalid("missing parameter: a login has role_id and secret_id, or role and jwt"))
 	}

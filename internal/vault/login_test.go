@@ -183,7 +183,7 @@ func TestJWT(t *testing.T) {
 	pod.want(`PUT transit/encrypt/other {"plaintext":""} => 403`)
 	pod.want(`PUT auth/token/renew-self {"increment":"24h"} => 200 "lease_duration":43[12]\d\d,.*capped`)
 
-	second := nobody.login(mount, withJWT("api", good))
+	second := nobody.login(mount, withJWT("api", good+"\n"))
 	second.want(`PUT auth/token/revoke-self => 204`)
 	second.want(`GET secret/data/a => 403`)
 	l.iam(l.root, "PutRolePolicy", "RoleName", "api", "PolicyName", "older", "PolicyDocument", `{"Version":"2012-10-17","Statement":

@@ -182,6 +182,7 @@ func TestRefusals(t *testing.T) {
 	keys := func() int { return len(testutil.Must(l.KMS().ListKeys(t.Context(), &kms.ListKeysInput{}))(t).Keys) }
 	writer, before := l.enrol(enrol.Client{User: "writer", Keys: []string{"app-*"}, Write: true}), keys()
 	writer.want(`PUT transit/keys/foreign => 403`)
+	writer.want(`PUT transit/keys/app-1/config {"min_encryption_version":9} => 400 above the latest`)
 	writer.want(`PUT transit/encrypt/app-3 {} => 400 missing plaintext`)
 	var wg sync.WaitGroup
 	for _, token := range slices.Repeat([]string{writer.token, admin.token}, 4) {
