@@ -43,6 +43,8 @@ export function search(pages) {
   const stop = afterTyping(input, find);
   const dialog = show('Search', input, hits, status);
   dialog.classList.add('finder');
+  // Enter must not submit the dialog's form, which would close it before the hits are there.
+  input.addEventListener('keypress', (event) => { if (event.key === 'Enter') event.preventDefault(); });
   dialog.addEventListener('keydown', async (event) => {
     const stops = [input, ...hits.querySelectorAll('a')];
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
