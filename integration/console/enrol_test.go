@@ -188,7 +188,7 @@ func enrolKMIP(t *testing.T, s *trenttest.Server, p *tab, listener string) {
 	p.see("web-nas user No No No Yes Yes No No")
 	p.press("Give access")
 	p.write("User or role", "cli-nas")
-	p.see("cli-nas gains secrets:DescribeSecret, secrets:GetSecretValue, secrets:ListSecrets")
+	p.see("cli-nas gains secrets:GetSecretValue")
 	p.press("Save")
 	p.see("cli-nas user No No No Yes No No No")
 }
