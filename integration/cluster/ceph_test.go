@@ -239,7 +239,8 @@ func (s *cephSite) checkRecords(protocol, fetch, refusal string) {
 	t := s.t
 	t.Helper()
 	key := strings.TrimSpace(s.shell("admin", "cat key"))
-	user, what := "arn:aws:iam::"+account+":user/ceph", base64.StdEncoding.EncodeToString([]byte(`{"aws:s3:arn":"arn:aws:s3:::shop/o"}`))
+	user := "arn:aws:iam::" + account + ":user/ceph"
+	what := base64.StdEncoding.EncodeToString([]byte(`{"aws:s3:arn":"arn:aws:s3::s3:shop/o"}`)) // with its owner, s3
 	if protocol == "KMIP" {
 		user = "arn:aws:iam::" + account + ":user/kmip/ceph"
 		what = strings.TrimSpace(s.shell("admin", `trent secret list alias/kmip/ceph | awk '/orders/ { print $1 }'`))
