@@ -150,8 +150,10 @@ func TestSignInWithProvider(t *testing.T) {
 	as("ann")
 	p.see("staff/ann@example.com")
 	p.see("Create a key") // the page that she had asked for
-	if left := eval[string](p, "location.search + JSON.stringify({...sessionStorage}) + Object.keys(JSON.parse(localStorage['trent-console']))"); left != "{}active" {
-		t.Errorf("the browser keeps %s", left)
+	// The note "tenant" comes once the node has answered that she is no operator.
+	const kept = `location.search + JSON.stringify({...sessionStorage}) + Object.keys(JSON.parse(localStorage['trent-console']))`
+	if left := eval[string](p, kept); left != "{}active" && left != "{}active,tenant" {
+		t.Errorf("the browser keeps %s, want nothing of the provider's answer", left)
 	}
 	p.reload()
 	p.see("staff/ann@example.com")
