@@ -98,7 +98,7 @@ func (l *Login) ofHolder() []byte {
 }
 
 func (l *Login) byExpiry(prefix []byte) []byte {
-	return name1(binary.BigEndian.AppendUint64(prefix, uint64(l.Expires)), l.Hash) //nolint:gosec // checked
+	return name1(binary.BigEndian.AppendUint64(prefix, uint64(l.Expires)), l.Hash) //nolint:gosec // checkTime refuses a negative time
 }
 
 // countLogins counts the keys of an index that begin with prefix, without visiting them.
