@@ -17,7 +17,9 @@ import (
 //
 //	d<day>   account/        row
 //	         account/key ID  row
+//	         account:series  seriesRow
 //	h<hour>  account/<minute><sequence number>  minuteRow
+//	         account:series  seriesRow
 //	meta     meta            meta
 const (
 	dayBucket  = 'd'
@@ -155,6 +157,9 @@ func write(tx *bolt.Tx, at slot, m *minute) error {
 	}
 	hours, err := tx.CreateBucketIfNotExists(bucketName(hourBucket, at.unix-at.unix%hourLength))
 	if err != nil {
+		return err
+	}
+	if err := writeSeries(days, hours, at, m.series); err != nil {
 		return err
 	}
 	prefix := at.account + "/"

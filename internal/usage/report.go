@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -22,6 +23,9 @@ type Query struct {
 	Period   time.Duration
 	// Operations limits Points to these operations.
 	Operations []string
+	// Series asks for the samples of a series instead of calls, and ListSeries for the names of the series.
+	Series     Series
+	ListSeries bool
 }
 
 // MaxPoints bounds the points of a report: the minutes of a day, and one that has begun.
@@ -49,6 +53,8 @@ func (q *Query) Align() error {
 
 func (q *Query) byDay() bool { return q.Period%(dayLength*time.Second) == 0 }
 
+func (q *Query) ofSeries() bool { return q.Series != "" || q.ListSeries }
+
 // point returns the number of the point that has a time, and whether there is one.
 func (q *Query) point(unix int64) (int64, bool) {
 	return (unix - q.From.Unix()) / int64(q.Period/time.Second), unix >= q.From.Unix() && unix < q.To.Unix()
@@ -68,6 +74,10 @@ type Report struct {
 	// CompleteSince is the time after which no call is missing from the daily counts.
 	CompleteSince time.Time
 	Gaps          []audit.Gap
+	// Samples are to a series what Points are to calls. Series are those with samples in the hours or days
+	// that the query touches, in order.
+	Samples []Samples
+	Series  []Series
 }
 
 // sum is a report in the making.
@@ -75,14 +85,19 @@ type sum struct {
 	Report
 	q                         *Query
 	operations, callers, keys map[string]Counts
+	series                    map[Series]bool
 }
 
 func newSum(q *Query) *sum {
-	n, _ := q.point(q.To.Unix())
-	return &sum{
-		Report: Report{Points: make([]Counts, n)}, q: q,
-		operations: map[string]Counts{}, callers: map[string]Counts{}, keys: map[string]Counts{},
+	s := &sum{
+		q: q, operations: map[string]Counts{}, callers: map[string]Counts{}, keys: map[string]Counts{}, series: map[Series]bool{},
 	}
+	if n, _ := q.point(q.To.Unix()); q.ofSeries() {
+		s.Samples = make([]Samples, n)
+	} else {
+		s.Points = make([]Counts, n)
+	}
+	return s
 }
 
 func addTo(counts map[string]Counts, list ...Tally) {
@@ -123,6 +138,7 @@ func (s *sum) addRow(unix int64, r *row) {
 func (s *sum) finish() *Report {
 	s.Operations, s.Callers, s.Keys = busiest(s.operations, maxOperations), busiest(s.callers, maxRanked), busiest(s.keys, maxRanked)
 	s.Approximate = s.Approximate || len(s.callers) > maxRanked || len(s.keys) > maxRanked
+	s.Series = slices.Sorted(maps.Keys(s.series))
 	s.Gaps = audit.GapsWithin(s.Gaps, s.q.From, s.q.To)
 	return &s.Report
 }
@@ -151,12 +167,19 @@ func (s *Store) Report(q Query) (*Report, error) {
 	defer s.file.RUnlock()
 	out := newSum(&q)
 	err := guarded(func() error {
-		return s.db.View(func(tx *bolt.Tx) error { return errors.Join(out.addDays(tx), out.addMinutes(tx)) })
+		return s.db.View(func(tx *bolt.Tx) error {
+			if q.ofSeries() {
+				s.addPendingSeries(out)
+				return out.addSeries(tx)
+			}
+			err := errors.Join(out.addDays(tx), out.addMinutes(tx))
+			s.addPending(out)
+			return err
+		})
 	})
 	if err != nil {
 		return nil, err
 	}
-	s.addPending(out)
 	for _, l := range s.meta.Lost {
 		out.addGap(audit.Gap{Reason: audit.GapNotCounted, From: timeOf(l[0]), To: timeOf(l[1])})
 	}
@@ -271,6 +294,12 @@ func Merge(q Query, reports map[string]*Report, missing []audit.Gap) *Report {
 	for node, r := range reports {
 		for i := range min(len(r.Points), len(out.Points)) {
 			out.Points[i].add(r.Points[i])
+		}
+		for i := range min(len(r.Samples), len(out.Samples)) {
+			out.Samples[i] = out.Samples[i].Plus(r.Samples[i])
+		}
+		for _, name := range r.Series {
+			out.series[name] = true
 		}
 		addTo(out.operations, r.Operations...)
 		addTo(out.callers, r.Callers...)

@@ -40,7 +40,7 @@ type Store struct {
 
 	mu      sync.Mutex
 	pending map[slot]*minute
-	entries int // callers of keys in pending
+	entries int // callers of keys, and rows, in pending
 
 	full chan struct{}
 	stop context.CancelFunc
@@ -57,12 +57,15 @@ type slot struct {
 type minute struct {
 	row
 	keys    map[string]*row
+	series  map[Series]Samples
 	entries int
 }
 
 const (
 	// maxEntries bounds the memory of pending counts, at about 40 MB.
 	maxEntries = 400_000
+	// rowEntries is what a new key or series counts for.
+	rowEntries = 4
 	// flushDelay lets the calls of a minute end before it is written.
 	flushDelay = 2 * time.Second
 )
@@ -113,15 +116,9 @@ func (s *Store) replace(cause error) error {
 
 // Count counts a call for its account, and for the keys of that account that it has used.
 func (s *Store) Count(c *Call, keys ...string) {
-	unix := c.At.Unix()
-	at := slot{c.Account, unix - unix%minuteLength}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m := s.pending[at]
-	if m == nil {
-		m = &minute{keys: make(map[string]*row)}
-		s.pending[at] = m
-	}
+	m := s.minuteAt(c.Account, c.At)
 	m.count(c, maxRanked)
 	for _, id := range keys {
 		r := m.keys[id]
@@ -135,14 +132,31 @@ func (s *Store) Count(c *Call, keys ...string) {
 		}
 		added := 1
 		if before == 0 {
-			added = 4 // with the row itself
+			added = rowEntries
 		}
-		m.entries += added
-		if s.entries += added; s.entries >= maxEntries {
-			select {
-			case s.full <- struct{}{}:
-			default:
-			}
+		s.grew(m, added)
+	}
+}
+
+// minuteAt returns the pending minute that has a time. The caller holds mu.
+func (s *Store) minuteAt(account string, t time.Time) *minute {
+	unix := t.Unix()
+	at := slot{account, unix - unix%minuteLength}
+	m := s.pending[at]
+	if m == nil {
+		m = &minute{keys: make(map[string]*row)}
+		s.pending[at] = m
+	}
+	return m
+}
+
+// grew notes new entries of a minute, and has it written early if memory is full. The caller holds mu.
+func (s *Store) grew(m *minute, entries int) {
+	m.entries += entries
+	if s.entries += entries; s.entries >= maxEntries {
+		select {
+		case s.full <- struct{}{}:
+		default:
 		}
 	}
 }

@@ -1,7 +1,8 @@
 // Package usage counts a node's calls by outcome, so that charts and metrics need not read the audit
 // log. It keeps, in one file outside Raft:
 //   - by the minute for a day: each account, and its 100 busiest keys;
-//   - by the day for 90 days: each account and each used key, with its main callers and last use.
+//   - by the day for 90 days: each account and each used key, with its main callers and last use;
+//   - in both ways: the samples of each [Series] of an account's external key stores.
 //
 // An account counts all its calls, a key only cryptographic operations. Counting a call touches
 // memory alone; the file is written once a minute. What is missing, after a crash or because the
