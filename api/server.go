@@ -74,6 +74,7 @@ type Server struct {
 	service  *region.Service
 	log      *slog.Logger
 	metrics  *Metrics
+	usage    *usage.Store // nil for none
 	pipeline *pipeline.Pipeline
 	authn    *authn.Authenticator
 
@@ -108,7 +109,7 @@ func NewServer(cfg Config) *Server {
 		cfg.Metrics = NewMetrics()
 	}
 	s := &Server{
-		service: cfg.Service, log: cfg.Logger, metrics: cfg.Metrics, authn: authn.New(cfg.Service, cfg.Logger),
+		service: cfg.Service, log: cfg.Logger, metrics: cfg.Metrics, usage: cfg.Usage, authn: authn.New(cfg.Service, cfg.Logger),
 		ops: newTable(slices.Concat(Operations(), Additions(), []*Operation{explainRefusal(cfg.FindRecords)})), unsupported: make(map[string]bool),
 		queryAPIs: []*query.API{iam.API(), sts.API()}, operator: cfg.Operator,
 		quotas: cfg.Quotas, passes: cfg.PassOn,

@@ -8,6 +8,7 @@ import (
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )
@@ -121,6 +122,9 @@ func (k *kmsCall) count(ctx context.Context, r *pipeline.Request, key throttle.K
 	k.srv.metrics.counted(account, key.Quota, limit, false)
 	if _, store, _ := strings.Cut(key.Scope, "/"); key.Quota == quotaStore && store != "" {
 		k.srv.metrics.overStore(store, k.op.Name)
+		if row := r.Call.State.KeyStore(account, store); k.srv.usage != nil && row != nil && row.External != nil {
+			k.srv.usage.Sample(r.Start, account, usage.SeriesOf(usage.StoreThrottle, store, k.op.Name, "SYMMETRIC_DEFAULT"), 1)
+		}
 	}
 	return k.srv.throttle(r, throttledText)
 }

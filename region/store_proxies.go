@@ -45,7 +45,7 @@ func (s *Service) proxy(ctx context.Context, st *fsm.State, row *fsm.KeyStore) (
 	if err != nil {
 		return nil, err
 	}
-	p.Store = row.ID
+	p.Account, p.Store = row.Account, row.ID
 	s.proxies.mu.Lock()
 	defer s.proxies.mu.Unlock()
 	if s.proxies.open == nil {

@@ -34,6 +34,8 @@ type Proxy struct {
 	Endpoint string // https:// and a host
 	Path     string
 	Signer   Signer
+	// Account owns the store. It is only passed on to samples.
+	Account string
 }
 
 // Sample is one request to a proxy, for metrics.
@@ -47,6 +49,8 @@ type Sample struct {
 	Expires     time.Time
 	// Health is the answer of GetHealthStatus, nil for others.
 	Health *HealthStatus
+	// Account owns the store.
+	Account string
 }
 
 // Config configures a Client.
@@ -197,7 +201,7 @@ func (c *Client) call(ctx context.Context, p *Proxy, operation, path string, m *
 	if err != nil {
 		return err
 	}
-	s := Sample{Store: p.Store, Operation: operation, KMSOperation: m.KMSOperation}
+	s := Sample{Account: p.Account, Store: p.Store, Operation: operation, KMSOperation: m.KMSOperation}
 	begun := time.Now()
 	err = c.attempt(ctx, p, path, body, out, check, &s)
 	if errors.Is(err, &Error{Cause: TimedOut}) && ctx.Err() == nil {

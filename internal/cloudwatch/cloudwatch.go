@@ -1,6 +1,6 @@
 // Package cloudwatch is the reading part of CloudWatch's metrics, for the caller's account. It stores
-// nothing: counts come from package usage, and times are worked out from the state. An answer that
-// lacks the counts of a node says so, or is refused.
+// nothing: counts and samples come from package usage, and times are worked out from the state. An answer
+// that lacks the counts of a node says so, or is refused.
 package cloudwatch
 
 import (
@@ -107,6 +107,16 @@ func (in *listMetricsInput) admits(m metric) bool {
 		})
 }
 
+// query asks for the time in which a metric must have had samples to be listed.
+func (in *listMetricsInput) query(c *region.Call) (usage.Query, error) {
+	q := usage.Query{Account: c.Caller.Account, From: c.Now.Add(-14 * day), To: c.Now, Period: day}
+	if in.Recent.Set {
+		q.From, q.Period = c.Now.Add(-3*time.Hour), time.Minute
+	}
+	err := q.Align()
+	return q, err
+}
+
 const (
 	metricsPerPage = 500
 	keySteps       = 32 // to look at a key
@@ -126,6 +136,9 @@ func (g *Region) listMetrics(ctx context.Context, c *region.Call, in *listMetric
 	}
 	if after == "" { // the first page has all metrics of which there are few
 		if err := g.listCounted(ctx, c, in, add); err != nil {
+			return nil, err
+		}
+		if err := g.listSampled(ctx, c, in, add); err != nil {
 			return nil, err
 		}
 		for s := range c.State.KeyStores(c.Caller.Account, "") {
@@ -154,11 +167,8 @@ func (g *Region) listCounted(ctx context.Context, c *region.Call, in *listMetric
 	if !ofKeys && !in.admits(callMetric("")) {
 		return nil
 	}
-	q := usage.Query{Account: c.Caller.Account, From: c.Now.Add(-14 * day), To: c.Now, Period: day}
-	if in.Recent.Set {
-		q.From, q.Period = c.Now.Add(-3*time.Hour), time.Minute
-	}
-	if err := q.Align(); err != nil {
+	q, err := in.query(c)
+	if err != nil {
 		return err
 	}
 	report := g.Usage(ctx, q)

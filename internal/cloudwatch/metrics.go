@@ -47,12 +47,6 @@ func callMetric(operation string) metric {
 	return metric{"AWS/Usage", "CallCount", []dimension{{"Type", "API"}, {"Resource", operation}, {"Service", "KMS"}, {"Class", "None"}}}
 }
 
-// withoutHistory are the metrics of AWS KMS of which nodes keep no past. Asking for one is refused, since
-// an answer without points would look like a store without errors.
-var withoutHistory = []string{
-	"ExternalKeyStoreThrottle", "XksProxyCertificateDaysToExpire", "XksProxyErrors", "XksExternalKeyManagerStates", "XksProxyLatency",
-}
-
 func (m *metric) value(name string) string {
 	if i := slices.IndexFunc(m.Dimensions, func(d dimension) bool { return d.Name == name }); i >= 0 {
 		return m.Dimensions[i].Value
@@ -145,11 +139,11 @@ func (g *Region) read(ctx context.Context, c *region.Call, m *metric, w window) 
 	case m.is(callMetric(operation)) && strings.HasPrefix(operation, "CryptographicOperations"):
 		return series{}, invalidValue("Trent counts calls by operation, not by quota: use a Resource such as Decrypt.")
 	case m.is(callMetric(operation)) && slices.Contains(g.Operations, operation):
-		return g.counted(ctx, usage.Query{Account: account, Operations: []string{operation}}, w, c.Now, usage.Counts.Total)
+		return g.counted(ctx, c, usage.Query{Account: account, Operations: []string{operation}}, w, usage.Counts.Total)
 	case m.is(requestMetric(keyARN, m.value("Operation"))):
 		if id := g.ownKey(c, keyARN); id != "" {
 			q := usage.Query{Account: account, Key: id, Operations: []string{m.value("Operation")}}
-			return g.counted(ctx, q, w, c.Now, func(n usage.Counts) uint64 { return n[usage.Succeeded] })
+			return g.counted(ctx, c, q, w, func(n usage.Counts) uint64 { return n[usage.Succeeded] })
 		}
 	case m.is(expiryMetric(m.value("KeyId"))):
 		if e := expiryOf(c.State.Key(account, m.value("KeyId"))); e != nil {
@@ -161,8 +155,9 @@ func (g *Region) read(ctx context.Context, c *region.Call, m *metric, w window) 
 			given := time.UnixMilli(s.External.CredentialAt)
 			return linear("None", w, given, c.Now, func(t time.Time) float64 { return t.Sub(given).Hours() / 24 }), nil
 		}
-	case m.Namespace == "AWS/KMS" && slices.Contains(withoutHistory, m.Name):
-		return series{}, invalidValue("Trent keeps no history of %s. The nodes export it for Prometheus.", m.Name)
+	case m.storeSeries() != "":
+		q := usage.Query{Account: account, Series: m.storeSeries()}
+		return g.recorded(ctx, c, q, w, storeMetrics[m.Name].unit, func(r *usage.Report) []usage.Samples { return r.Samples })
 	}
 	return series{}, nil
 }
@@ -201,13 +196,27 @@ func linear(unit string, w window, first, last time.Time, value func(time.Time) 
 	return s
 }
 
-// counted reads the usage data. Each call is a sample with the value 1.
-func (g *Region) counted(ctx context.Context, q usage.Query, w window, now time.Time, pick func(usage.Counts) uint64) (series, error) {
-	s, kept := series{unit: "Count"}, day
+// counted reads the counts of calls. Each call is a sample with the value 1.
+func (g *Region) counted(ctx context.Context, c *region.Call, q usage.Query, w window, pick func(usage.Counts) uint64) (series, error) {
+	return g.recorded(ctx, c, q, w, "Count", func(r *usage.Report) []usage.Samples {
+		samples := make([]usage.Samples, len(r.Points))
+		for i, counts := range r.Points {
+			n := float64(pick(counts))
+			samples[i] = usage.Samples{Count: n, Sum: n, Min: 1, Max: 1}
+		}
+		return samples
+	})
+}
+
+// recorded reads the usage data of all nodes. pick returns the samples of each period of a report.
+func (g *Region) recorded(
+	ctx context.Context, c *region.Call, q usage.Query, w window, unit string, pick func(*usage.Report) []usage.Samples,
+) (series, error) {
+	s, kept := series{unit: unit}, day
 	if q.Period = time.Minute; w.period%day == 0 {
 		q.Period, kept, w.from = day, countHistory, w.from.Truncate(day)
 	}
-	end := now.Truncate(q.Period).Add(q.Period)
+	end := c.Now.Truncate(q.Period).Add(q.Period)
 	q.From, q.To = later(w.from, end.Add(-kept-q.Period)), earlier(w.to, end)
 	if q.From.After(w.from) {
 		s.gaps = append(s.gaps, audit.Gap{Reason: audit.GapExpired, To: q.From})
@@ -220,16 +229,15 @@ func (g *Region) counted(ctx context.Context, q usage.Query, w window, now time.
 	}
 	report := g.Usage(ctx, q)
 	s.gaps = append(s.gaps, report.Gaps...)
-	for i, counts := range report.Points {
-		n, at := float64(pick(counts)), w.start(q.From.Add(time.Duration(i)*q.Period))
-		if n == 0 {
+	for i, more := range pick(report) {
+		if more.Count == 0 {
 			continue
 		}
-		if len(s.points) == 0 || !s.points[len(s.points)-1].at.Equal(at) {
-			s.points = append(s.points, point{at: at, min: 1, max: 1})
+		if at := w.start(q.From.Add(time.Duration(i) * q.Period)); len(s.points) == 0 || !s.points[len(s.points)-1].at.Equal(at) {
+			s.points = append(s.points, point{at: at, min: more.Min, max: more.Max})
 		}
 		p := &s.points[len(s.points)-1]
-		p.count, p.sum = p.count+n, p.sum+n
+		p.count, p.sum, p.min, p.max = p.count+more.Count, p.sum+more.Sum, min(p.min, more.Min), max(p.max, more.Max)
 	}
 	return s, ctx.Err()
 }

@@ -84,6 +84,41 @@ func TestGapsAndPages(t *testing.T) {
 	}
 }
 
+func TestStoreMetrics(t *testing.T) {
+	name := usage.SeriesOf(usage.ProxyCertificate, "cks-1", "<a>")
+	report := &usage.Report{Series: []usage.Series{name}, Samples: []usage.Samples{
+		{Count: 2, Sum: 9, Min: 4, Max: 5}, {Count: 1, Sum: 3, Min: 3, Max: 3}, {}, {}, {}, {Count: 1},
+	}}
+	g := &Region{Usage: func(_ context.Context, q usage.Query) *usage.Report {
+		if q.Series != name && !q.ListSeries {
+			return &usage.Report{}
+		}
+		return report
+	}}
+	c, m := &region.Call{Now: noon, Caller: &region.Caller{}}, storeMetric(name.Split())
+	w := window{noon.Add(-6 * time.Minute), noon, 2 * time.Minute}
+	slices.Reverse(m.Dimensions)
+	s, err := g.read(t.Context(), c, &m, w)
+	want := []point{{w.from, 3, 12, 3, 5}, {at: noon.Add(-2 * time.Minute), count: 1}}
+	if diff := cmp.Diff(want, s.points, cmp.AllowUnexported(point{})); err != nil || diff != "" {
+		t.Errorf("read(%v) = %v (-want +got):\n%s", m, err, diff)
+	}
+	for _, other := range []metric{
+		{"AWS/Usage", m.Name, m.Dimensions},
+		{m.Namespace, m.Name, m.Dimensions[1:]},
+		{m.Namespace, m.Name, append(slices.Clone(m.Dimensions), dimension{"KeySpec", "SYMMETRIC_DEFAULT"})},
+		{m.Namespace, m.Name, []dimension{{"CustomKeyStoreId", "cks-1\n<a>"}}},
+	} {
+		if s, err := g.read(t.Context(), c, &other, w); err != nil || len(s.points) > 0 {
+			t.Errorf("read(%v) = %v, %v; want no points", other, s.points, err)
+		}
+	}
+	report.Gaps = []audit.Gap{{Reason: audit.GapUnreachable, Node: "n2"}}
+	if err := g.listSampled(t.Context(), c, &listMetricsInput{}, func(metric) {}); !errors.Is(err, errSilentNode) {
+		t.Errorf("ListMetrics with a silent node = %v, want %v", err, errSilentNode)
+	}
+}
+
 // room is a node with so many bytes for an answer.
 type room struct {
 	work.Queue

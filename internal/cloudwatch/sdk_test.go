@@ -93,7 +93,7 @@ func TestProtocols(t *testing.T) {
 		{"", form, "<Values><member>3</member></Values>"},
 		{"", strings.Replace(form, "Sum", "p99", 1), "<Code>InvalidParameterValue</Code>"},
 		{"GetMetricStatistics", statistics, `"Unit":"Seconds"`},
-		{"GetMetricStatistics", strings.Replace(statistics, "SecondsUntilKeyMaterialExpiration", "XksProxyErrors", 1), "keeps no history"},
+		{"GetMetricStatistics", strings.Replace(statistics, "SecondsUntilKeyMaterialExpiration", "XksProxyErrors", 1), `"Datapoints":[]`},
 		{"PutMetricAlarm", "{}", "does not have the operation"},
 	} {
 		r := testutil.Must(http.NewRequestWithContext(ctx, http.MethodPost, s.URL+"/", strings.NewReader(c.body)))(t)

@@ -29,7 +29,7 @@ func (n *Node) openExternalStores() (*xks.Client, error) {
 		routes[n.cfg.Routes[i].Host] = r
 	}
 	region := n.cfg.Region
-	m := newStoreMetrics(func() *fsm.State {
+	m := newStoreMetrics(n.usage, func() *fsm.State {
 		if n.cluster == nil {
 			return nil
 		}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/usage"
 )
 
 // storeMetrics are AWS CloudWatch's metrics of external key stores. The help texts contain the names that they have there.
@@ -15,10 +17,12 @@ type storeMetrics struct {
 	requests *prometheus.CounterVec
 	latency  *prometheus.HistogramVec
 	states   *storeStates
+	history  *usage.Store // which the store's owner reads through CloudWatch
 }
 
-func newStoreMetrics(state func() *fsm.State) *storeMetrics {
+func newStoreMetrics(history *usage.Store, state func() *fsm.State) *storeMetrics {
 	m := &storeMetrics{
+		history: history,
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "trent_kms_xks_proxy_requests_total",
 			Help: "Requests to the proxies of external key stores; error_type is Retryable, Non-retryable or N/A for a success (XksProxyErrors).",
@@ -58,6 +62,31 @@ func (m *storeMetrics) observe(s xks.Sample) {
 	m.requests.WithLabelValues(s.Store, s.KMSOperation, s.Operation, spec, kind, exception).Inc()
 	m.latency.WithLabelValues(s.Store, s.KMSOperation, s.Operation, spec).Observe(s.Took.Seconds())
 	m.states.observe(s)
+
+	now := time.Now()
+	sample := func(value float64, metric string, values ...string) {
+		m.history.Sample(now, s.Account, usage.SeriesOf(metric, append([]string{s.Store}, values...)...), value)
+	}
+	sample(1, usage.ProxyErrors, s.KMSOperation, s.Operation, spec, kind, exception)
+	sample(s.Took.Seconds()*1000, usage.ProxyLatency, s.KMSOperation, s.Operation, spec)
+	if !s.Expires.IsZero() { // a certificate needs no common name, but a dimension needs a value
+		sample(max(s.Expires.Sub(now).Hours()/24, 0), usage.ProxyCertificate, cmp.Or(s.Certificate, "N/A"))
+	}
+	if s.Health != nil {
+		managers := managersOf(s.Health)
+		sample(float64(managers[xks.Active]), usage.ManagerStates, "Active")
+		sample(float64(managers[xks.Degraded]), usage.ManagerStates, "Degraded")
+		sample(float64(managers[xks.Unavailable]), usage.ManagerStates, "Unavailable")
+	}
+}
+
+// managersOf counts the key managers in each state.
+func managersOf(h *xks.HealthStatus) map[string]int {
+	managers := map[string]int{xks.Active: 0, xks.Degraded: 0, xks.Unavailable: 0}
+	for _, e := range h.EKMs {
+		managers[e.Status]++
+	}
+	return managers
 }
 
 // storeLabel is the label of all metrics of key stores.
@@ -106,10 +135,7 @@ func (c *storeStates) observe(s xks.Sample) {
 		p.certificate, p.expires = s.Certificate, s.Expires
 	}
 	if s.Health != nil {
-		p.managers, p.healthAt = map[string]int{xks.Active: 0, xks.Degraded: 0, xks.Unavailable: 0}, time.Now()
-		for _, e := range s.Health.EKMs {
-			p.managers[e.Status]++
-		}
+		p.managers, p.healthAt = managersOf(s.Health), time.Now()
 	}
 }
 
