@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,6 +20,8 @@ import (
 
 const (
 	maxBody = 4 << 20
+	// maxDiscarded is how much of a longer body is read before it is refused: Vault's max_request_size.
+	maxDiscarded = 32 << 20
 	// longBody is the size from which on a request takes turns with the expensive work of others.
 	longBody = 64 << 10
 )
@@ -57,6 +60,8 @@ type route struct {
 	mount, name, option string
 	// login says that the request brings credentials instead of a token.
 	login bool
+	// otherLogin says that it does so by a method that Trent lacks.
+	otherLogin bool
 }
 
 // plan says how a request is performed.
@@ -79,16 +84,29 @@ func (x *exchange) Read(r *pipeline.Request) error {
 	case x.http == nil:
 		return nil
 	case x.http.ContentLength > maxBody:
+		if x.http.ContentLength <= maxDiscarded && x.http.Header.Get("Expect") == "" { // else it is not sent, or too long
+			x.discardBody()
+		}
 		return pipeline.TooLarge(maxBody)
 	}
-	return r.ReadBody(x.http.Body, maxBody)
+	err := r.ReadBody(x.http.Body, maxBody)
+	if errors.Is(err, fault.RequestEntityTooLargeException) {
+		x.discardBody()
+	}
+	return err
 }
+
+// discardBody lets the client finish. Many read no answer before that, and would see only a reset connection.
+// It takes no slot and no memory, and the listener bounds the time.
+func (x *exchange) discardBody() { _, _ = io.CopyN(io.Discard, x.http.Body, maxDiscarded) }
 
 // Decode implements pipeline.Protocol.
 func (x *exchange) Decode(_ context.Context, r *pipeline.Request) (_ pipeline.Operation, err error) {
 	if x.http != nil {
 		if x.route = routeOf(x.http); x.route.login {
 			err = x.decodeLogin()
+		} else if x.route.otherLogin {
+			err = errOtherLogin
 		} else {
 			x.token, err = tokenOf(x.http.Header)
 		}

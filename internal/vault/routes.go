@@ -29,7 +29,8 @@ func verbOf(r *http.Request) string {
 	return "other"
 }
 
-// routeOf never fails: a client learns that a path is wrong only once its token is right.
+// routeOf never fails: a client learns that a path is wrong only once its token is right, unless
+// it is that of a login.
 func routeOf(r *http.Request) route {
 	path, ok := strings.CutPrefix(r.URL.Path, Prefix)
 	mount, rest, _ := strings.Cut(path, "/")
@@ -48,10 +49,17 @@ func routeOf(r *http.Request) route {
 		found.mount, found.name = mount, name
 	}
 	if found.prepare == nil {
-		return route{event: "Unsupported", prepare: unsupported}
+		return route{event: "Unsupported", prepare: unsupported, otherLogin: otherLogins.MatchString(r.URL.Path)}
 	}
 	return found
 }
+
+// otherLogins matches the logins of userpass, LDAP, Okta and RADIUS, which name the user, and the first
+// step of OIDC. Their clients have no token, and would take a 403 for a wrong password.
+var otherLogins = regexp.MustCompile(`^` + Prefix + `auth/.+/(login/[^/]+|oidc/auth_url)$`)
+
+var errOtherLogin = fault.Wrap(fault.UnsupportedOperationException, errUnsupported,
+	"unsupported login method: Trent has logins by AppRole, Kubernetes and JWT")
 
 func unsupported(x *exchange) (plan, error) {
 	x.r.OmitRecord()
