@@ -79,6 +79,55 @@ func TestLineDropsWhoHasLeft(t *testing.T) {
 }
 
 // One processor serves requests of 200 µs in the order of their arrival.
+func TestRests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const takes = 10 * time.Millisecond
+		var crowded atomic.Bool
+		r := &Rests{Yield: func() {
+			if crowded.Load() {
+				time.Sleep(2 * onTime)
+			}
+		}}
+		q := NewQueue(2, func() bool { return false })
+		share := func() int64 { // of the last second of some
+			var all sync.WaitGroup
+			turns := clients(&all, 4, 10*time.Second, func() {
+				turn, _ := q.Wait(t.Context(), "a", false)
+				time.Sleep(takes)
+				turn.Rest(r.After(turn.Took()))
+				turn.Done()
+			})
+			time.Sleep(8 * time.Second)
+			before := turns.Load()
+			time.Sleep(time.Second)
+			defer all.Wait()
+			return turns.Load() - before
+		}
+		if got := share(); got < 99 {
+			t.Errorf("work gets %d %% of the time while nothing waits, want all", got)
+		}
+		crowded.Store(true)
+		if got := share(); got < 9 || got > 11 {
+			t.Errorf("work gets %d %% of the time on a crowded machine, want a tenth", got)
+		}
+		start := time.Now()
+		if turn, _ := q.Wait(t.Context(), "b", false); time.Since(start) > 0 {
+			t.Errorf("another account waits %v during a rest, want no wait", time.Since(start))
+		} else {
+			turn.Done()
+		}
+		crowded.Store(false)
+		if got := share(); got < 99 {
+			t.Errorf("work gets %d %% of the time afterwards, want all", got)
+		}
+		time.Sleep(time.Minute)
+		if r.mu.Lock(); r.probing || len(q.flows) > 0 {
+			t.Errorf("after a minute without work: probing is %v and %d flows are left, want neither", r.probing, len(q.flows))
+		}
+		r.mu.Unlock()
+	})
+}
+
 func TestPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const takes = 200 * time.Microsecond

@@ -29,7 +29,7 @@ const (
 	requestCost = 4 << 10
 	// modestCost is what a tenant can cost in a round without being delayed more: 200 requests a second.
 	modestCost         = 20 * requestCost
-	minDelay, maxDelay = time.Millisecond, 2 * time.Second
+	minDelay, maxDelay = time.Millisecond, 8 * time.Second
 )
 
 // NewPace makes a pace that delays nobody yet.

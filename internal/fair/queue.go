@@ -37,6 +37,7 @@ type flow struct {
 	flowKey
 	waiting list.List // of *Turn
 	running int
+	resting int
 	used    time.Duration
 }
 
@@ -89,6 +90,26 @@ func (t *Turn) Done() time.Duration {
 	return time.Since(t.started)
 }
 
+// Rest keeps further work of the turn's account and kind from starting for a while. It comes before Done.
+func (t *Turn) Rest(d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	q := t.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	t.flow.resting++
+	time.AfterFunc(d, func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		t.flow.resting--
+		q.tidy(t.flow)
+	})
+}
+
+// Took is how long the turn has lasted so far.
+func (t *Turn) Took() time.Duration { return time.Since(t.started) }
+
 // Waiting is how many wait for a turn.
 func (q *Queue) Waiting() (n int) {
 	q.mu.Lock()
@@ -105,7 +126,12 @@ func (q *Queue) end(t *Turn) {
 		f.used += time.Since(t.started)
 		q.count(f, -1)
 	}
-	if f.running == 0 && f.waiting.Len() == 0 {
+	q.tidy(f)
+}
+
+// tidy forgets a flow that has nothing left, and starts what may start.
+func (q *Queue) tidy(f *flow) {
+	if f.running == 0 && f.resting == 0 && f.waiting.Len() == 0 {
 		delete(q.flows, f.flowKey)
 	}
 	q.dispatch()
@@ -140,7 +166,7 @@ func (q *Queue) dispatch() {
 
 func (q *Queue) mayStart(f *flow) bool {
 	switch {
-	case f.waiting.Len() == 0:
+	case f.waiting.Len() == 0, f.resting > 0:
 		return false
 	case q.running < q.workers:
 		return true

@@ -20,6 +20,7 @@ import (
 type Limits struct {
 	memoryShort func() bool
 	queue       *fair.Queue
+	rests       fair.Rests
 	pace        *fair.Pace
 	sessions    bool // the HSM has some to share
 	audit       *fair.Audit
@@ -169,20 +170,42 @@ type turns Request
 
 // Wait implements work.Queue.
 func (r *turns) Wait(ctx context.Context, long bool) (work.Turn, error) {
-	l := r.p.limits
-	t, err := l.queue.Wait(ctx, r.Tenant, long)
+	return r.p.limits.wait(ctx, r.Tenant, long)
+}
+
+func (l *Limits) wait(ctx context.Context, tenant string, long bool) (work.Turn, error) {
+	t, err := l.queue.Wait(ctx, tenant, long)
 	if err != nil {
-		l.refused.WithLabelValues("processor", r.Tenant).Inc()
+		l.refused.WithLabelValues("processor", tenant).Inc()
 		return nil, fault.Unavailable(fmt.Errorf("waiting for a turn at expensive work: %w", err))
 	}
-	return &turn{t, l.worked.WithLabelValues(r.Tenant)}, nil
+	return &turn{t, l, tenant}, nil
+}
+
+// InTurn does expensive work for an account outside its request, which may be on another node and must
+// not hold a turn meanwhile. Work for the account "" is the node's own, and does not wait.
+func (l *Limits) InTurn(ctx context.Context, account string, long bool, do func() error) error {
+	if account != "" {
+		t, err := l.wait(ctx, account, long)
+		if err != nil {
+			return err
+		}
+		defer t.Done()
+	}
+	return do()
 }
 
 // turn can outlive its request.
 type turn struct {
 	*fair.Turn
-	worked prometheus.Counter
+	limits *Limits
+	tenant string
 }
 
 // Done implements work.Turn.
-func (t *turn) Done() { t.worked.Add(t.Turn.Done().Seconds()) }
+func (t *turn) Done() {
+	if !t.limits.alone(time.Now()) {
+		t.Rest(t.limits.rests.After(t.Took()))
+	}
+	t.limits.worked.WithLabelValues(t.tenant).Add(t.Turn.Done().Seconds())
+}
