@@ -134,6 +134,9 @@ func (s series) in(unit shape.Opt[string]) []point {
 
 // read returns a metric of the caller's account. One that does not exist has no points.
 func (g *Region) read(ctx context.Context, c *region.Call, m *metric, w window) (series, error) {
+	if err := c.Work.Expensive(); err != nil { // even the points that are worked out take milliseconds
+		return series{}, err
+	}
 	account, keyARN, store := c.Caller.Account, m.value("KeyArn"), m.value("CustomKeyStoreId")
 	switch operation := m.value("Resource"); {
 	case m.is(callMetric(operation)) && strings.HasPrefix(operation, "CryptographicOperations"):
@@ -227,6 +230,7 @@ func (g *Region) recorded(
 	if err := q.Align(); err != nil {
 		return s, invalidValue("%s.", err)
 	}
+	c.Work.Yield() // each node takes a turn of its own
 	report := g.Usage(ctx, q)
 	s.gaps = append(s.gaps, report.Gaps...)
 	for i, more := range pick(report) {

@@ -120,12 +120,36 @@ func TestStoreMetrics(t *testing.T) {
 }
 
 // room is a node with so many bytes for an answer.
-type room struct {
-	work.Queue
-	bytes int
-}
+type room struct{ bytes int }
+
+func (r room) Wait(context.Context, bool) (work.Turn, error) { return r, nil }
+
+func (room) Done() {}
 
 func (r room) Reserve(size int) bool { return size <= r.bytes }
+
+// turnLog is a queue that notes when turns begin and end.
+type turnLog struct{ events []string }
+
+func (l *turnLog) Wait(context.Context, bool) (work.Turn, error) {
+	l.events = append(l.events, "begin")
+	return l, nil
+}
+
+func (l *turnLog) Done() { l.events = append(l.events, "end") }
+
+func TestQueriesTakeTurns(t *testing.T) {
+	turns := new(turnLog)
+	g := &Region{Operations: []string{"Decrypt"}, Usage: func(context.Context, usage.Query) *usage.Report {
+		turns.events = append(turns.events, "ask")
+		return &usage.Report{}
+	}}
+	c, m := &region.Call{Now: noon, Caller: &region.Caller{}, Work: new(work.NewQueued(t.Context(), turns))}, callMetric("Decrypt")
+	_, err := g.read(t.Context(), c, &m, window{noon.Add(-day), noon, time.Minute})
+	if want := []string{"begin", "end", "ask"}; err != nil || !slices.Equal(turns.events, want) {
+		t.Errorf("read = %v after %v, want success after %v", err, turns.events, want)
+	}
+}
 
 func TestPointsTakeMemory(t *testing.T) {
 	g := &Region{Operations: []string{"Decrypt"}, Usage: func(_ context.Context, q usage.Query) *usage.Report {

@@ -21,7 +21,12 @@ func toAll[Question any](n *Node, q Question) map[string]Question {
 
 // askNodes asks several nodes at once, by their ids. It returns the answers that arrived within limit, and for each silent node the reason.
 func askNodes[Answer, Question any](ctx context.Context, n *Node, limit time.Duration, method string, questions map[string]Question) (answers map[string]Answer, silent map[string]string) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	return askNodesFor[Answer](ctx, n, "", limit, method, questions)
+}
+
+// askNodesFor is askNodes for an account, in whose turns the answers are decoded.
+func askNodesFor[Answer, Question any](ctx context.Context, n *Node, account string, limit time.Duration, method string, questions map[string]Question) (answers map[string]Answer, silent map[string]string) {
+	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	answers, silent = make(map[string]Answer), make(map[string]string)
 	var mu sync.Mutex
@@ -31,10 +36,10 @@ func askNodes[Answer, Question any](ctx context.Context, n *Node, limit time.Dur
 			var answer Answer
 			payload, err := json.Marshal(q)
 			if err == nil {
-				payload, err = n.members.AskNode(ctx, id, method, payload)
+				payload, err = n.members.AskNode(asking, id, method, payload)
 			}
 			if err == nil {
-				err = json.Unmarshal(payload, &answer)
+				err = n.limits.InTurn(ctx, account, false, func() error { return json.Unmarshal(payload, &answer) })
 			}
 			mu.Lock()
 			defer mu.Unlock()

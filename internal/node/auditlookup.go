@@ -39,6 +39,8 @@ type auditAsk struct {
 	Filter audit.Filter
 	// After is where audit-after begins: a position, "" for the oldest record, "end".
 	After string
+	// For is the account in whose turn a search is done, "" for an operator's.
+	For string
 }
 
 // auditPage is the answer to it.
@@ -62,25 +64,16 @@ type auditRecord struct {
 func (n *Node) serveAudit() {
 	n.serveUses()
 	n.serveUsage()
-	n.members.ServeAtNode(methodAuditSearch, func(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+	n.members.ServeAtNode(methodAuditSearch, func(ctx context.Context, _ string, payload []byte) (answer []byte, err error) {
 		var ask auditAsk
 		if err := json.Unmarshal(payload, &ask); err != nil {
 			return nil, err
 		}
-		ask.Filter.Limit = min(max(ask.Filter.Limit, 1), operator.MaxRecords)
-		if b := ask.Filter.Budget; b <= 0 || b > auditBudget { // nodes of earlier releases send none
-			ask.Filter.Budget = auditBudget
-		}
-		page, err := audit.Search(ctx, n.cfg.Audit.Dir, ask.Filter)
-		if err != nil {
-			return nil, err
-		}
-		page.Trim(auditAnswer)
-		gaps, err := n.ownGaps()
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(auditPage{recordsOf(page.Entries), page.From, page.Next, page.Next != "", gaps})
+		err = n.limits.InTurn(ctx, ask.For, true, func() (err error) {
+			answer, err = n.searchOwnLog(ctx, ask.Filter)
+			return err
+		})
+		return answer, err
 	})
 	n.members.ServeAtNode(methodAuditAfter, func(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 		var ask auditAsk
@@ -111,6 +104,24 @@ func (n *Node) serveAudit() {
 		}
 		return json.Marshal(auditPage{recordsOf(entries), ask.After, next.String(), more, gaps})
 	})
+}
+
+// searchOwnLog returns an encoded auditPage.
+func (n *Node) searchOwnLog(ctx context.Context, f audit.Filter) ([]byte, error) {
+	f.Limit = min(max(f.Limit, 1), operator.MaxRecords)
+	if f.Budget <= 0 || f.Budget > auditBudget { // nodes of earlier releases send none
+		f.Budget = auditBudget
+	}
+	page, err := audit.Search(ctx, n.cfg.Audit.Dir, f)
+	if err != nil {
+		return nil, err
+	}
+	page.Trim(auditAnswer)
+	gaps, err := n.ownGaps()
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(auditPage{recordsOf(page.Entries), page.From, page.Next, page.Next != "", gaps})
 }
 
 func recordsOf(entries []audit.Entry) []auditRecord {
@@ -167,14 +178,17 @@ func (n *Node) findRecords(ctx context.Context, f audit.Filter) (operator.FoundR
 	}
 	ids := n.members.Nodes()
 	slices.Sort(ids)
-	asks := make(map[string]auditAsk)
+	asks, account := make(map[string]auditAsk), ""
+	if f.Budget == accountBudget { // an operator who looks at an account must not wait behind its flood
+		account = f.AccountID
+	}
 	for _, id := range ids {
 		own := f
 		if own.Cursor = cursors[id]; own.Cursor != audit.CursorEnd {
-			asks[id] = auditAsk{Filter: own}
+			asks[id] = auditAsk{Filter: own, For: account}
 		}
 	}
-	answers, silent := askNodes[auditPage](ctx, n, auditTimeout, methodAuditSearch, asks)
+	answers, silent := askNodesFor[auditPage](ctx, n, account, auditTimeout, methodAuditSearch, asks)
 	out := operator.FoundRecords{Records: []json.RawMessage{}, Silent: silent, Gaps: n.missingNodes(silent), Key: f.Key, Principal: f.Principal}
 	var from []string
 	var pages []audit.Page
@@ -285,7 +299,7 @@ type auditTail struct {
 func (t *auditTail) next(ctx context.Context) (lines []byte, more bool) {
 	asks := make(map[string]auditAsk)
 	for _, id := range t.node.members.Nodes() {
-		asks[id] = auditAsk{t.filter, t.at[id]}
+		asks[id] = auditAsk{Filter: t.filter, After: t.at[id]}
 	}
 	pages, silent := askNodes[auditPage](ctx, t.node, auditTimeout, methodAuditAfter, asks)
 	for id := range silent {

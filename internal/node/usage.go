@@ -23,23 +23,27 @@ func (n *Node) openUsage() (*usage.Store, error) {
 }
 
 func (n *Node) serveUsage() {
-	n.members.ServeAtNode(methodUsage, func(_ context.Context, _ string, payload []byte) ([]byte, error) {
+	n.members.ServeAtNode(methodUsage, func(ctx context.Context, _ string, payload []byte) (answer []byte, err error) {
 		var q usage.Query
 		if err := json.Unmarshal(payload, &q); err != nil {
 			return nil, err
 		}
-		report, err := n.usage.Report(q)
-		if err != nil {
-			n.log.Warn("the usage counts cannot be read; delete usage.db while the node is stopped to reset them", "error", err)
-			return nil, err
-		}
-		return json.Marshal(report)
+		err = n.limits.InTurn(ctx, q.Account, false, func() error {
+			report, err := n.usage.Report(q)
+			if err != nil {
+				n.log.Warn("the usage counts cannot be read; delete usage.db while the node is stopped to reset them", "error", err)
+				return err
+			}
+			answer, err = json.Marshal(report)
+			return err
+		})
+		return answer, err
 	})
 }
 
-// Usage answers an aligned query from the counts of all nodes.
+// Usage answers an aligned query from the counts of all nodes. The caller must not hold a turn.
 func (n *Node) Usage(ctx context.Context, q usage.Query) *usage.Report {
-	reports, silent := askNodes[*usage.Report](ctx, n, usageTimeout, methodUsage, toAll(n, q))
+	reports, silent := askNodesFor[*usage.Report](ctx, n, q.Account, usageTimeout, methodUsage, toAll(n, q))
 	report := usage.Merge(q, reports, n.missingNodes(silent))
 	if created := n.regionBegan(); created.After(report.CompleteSince) {
 		report.CompleteSince = created
