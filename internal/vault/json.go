@@ -159,7 +159,15 @@ func (p *params) text(name string) (s string) {
 
 // bytes decodes base64. It returns nil only if the parameter is absent.
 func (p *params) bytes(name string) (b []byte) {
-	p.decode(name, "base64", &b)
+	v := p.raw(name)
+	if len(v) < 2 || v[0] != '"' || bytes.IndexByte(v, '\\') >= 0 {
+		p.decode(name, "base64", &b)
+	} else { // encoding/json takes ten times as long, and a plaintext can have megabytes
+		var err error
+		if b, err = base64.StdEncoding.AppendDecode(make([]byte, 0, len(v)/4*3), v[1:len(v)-1]); err != nil {
+			p.fail(invalid("%s is not base64", name))
+		}
+	}
 	*p.wipe = append(*p.wipe, b)
 	return b
 }
