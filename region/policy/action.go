@@ -1,6 +1,11 @@
 package policy
 
-import "strings"
+import (
+	"hash/maphash"
+	"slices"
+	"strings"
+	"sync/atomic"
+)
 
 // actionSet is an Action or NotAction element. Every pattern is matched against the permission table when the document is
 // compiled, so that a KMS permission costs one bit test; other actions are matched as text.
@@ -23,6 +28,29 @@ func compileActions(written []string, not bool) actionSet {
 		}
 	}
 	return s
+}
+
+// recentActions are small sets that were compiled lately, by their hash. Thousands of key policies name
+// the same actions, which would be half of their memory.
+var (
+	recentActions [256]atomic.Pointer[actionSet]
+	actionsSeed   = maphash.MakeSeed()
+)
+
+// sharedActions is compileActions with a result that other policies may have too.
+func sharedActions(written []string, not bool) actionSet {
+	const maxText = 512
+	text := strings.Join(written, " ")
+	if len(text) > maxText {
+		return compileActions(written, not)
+	}
+	place := &recentActions[maphash.String(actionsSeed, text)%uint64(len(recentActions))]
+	s := place.Load()
+	if s == nil || s.not != not || !slices.Equal(s.written, written) {
+		s = new(compileActions(written, not))
+		place.Store(s)
+	}
+	return *s
 }
 
 // SecretsPrefix begins the actions on the secrets of a keyring. A key policy allows them only where

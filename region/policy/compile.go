@@ -122,7 +122,7 @@ func (c *compiler) actions(s *statement, p *statementParts, number int) error {
 		}
 	}
 	s.inert = s.inert || len(list) == 0
-	s.actions = compileActions(list, not)
+	s.actions = sharedActions(list, not)
 	return nil
 }
 
