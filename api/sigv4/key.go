@@ -25,9 +25,8 @@ type Scope struct{ AccessKeyID, Date, Region, Service string }
 
 // SigningKey is a derived key. It is safe for concurrent use, and shows nothing of itself when printed.
 type SigningKey struct {
-	_ [0]func() // not comparable
-	// macs holds keyed HMACs. Keying one costs two hash blocks and three allocations; a verification should pay for neither.
-	macs sync.Pool
+	_     [0]func()        // not comparable
+	keyed func() hash.Hash // a function, so that reflection cannot print the key
 }
 
 // DeriveKey derives the signing key of a secret access key for a scope. It fails with ErrShortSecret.
@@ -47,7 +46,7 @@ func DeriveKey(secret []byte, s Scope) (*SigningKey, error) {
 
 // newSigningKey owns key.
 func newSigningKey(key []byte) *SigningKey {
-	return &SigningKey{macs: sync.Pool{New: func() any { return &macState{mac: hmac.New(sha256.New, key)} }}}
+	return &SigningKey{keyed: func() hash.Hash { return hmac.New(sha256.New, key) }}
 }
 
 // String implements fmt.Stringer without the key.
@@ -58,26 +57,35 @@ func (k *SigningKey) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, k.St
 
 // macState is a keyed HMAC with the buffers that one signature needs.
 type macState struct {
+	of  *SigningKey
 	mac hash.Hash
 	buf []byte
 	sum [sha256.Size]byte
 	hex [2 * sha256.Size]byte
 }
 
+// macs are shared by all keys. One that signs again and again finds its own HMAC there. A pool for each of
+// thousands of keys would cost the collector more than keying does.
+var macs = sync.Pool{New: func() any { return new(macState) }}
+
 // maxKept is the largest buffer that goes back to the pool.
 const maxKept = 16 << 10
 
 // sign writes the signature of a message in hex to dst, which has room for it.
 func (k *SigningKey) sign(dst []byte, m *message, timeText string, s Scope) {
-	st := k.macs.Get().(*macState)
+	st := macs.Get().(*macState)
 	st.buf = m.appendTo(st.buf[:0])
 	st.sum = sha256.Sum256(st.buf)
 	hex.Encode(st.hex[:], st.sum[:])
 	st.buf = appendStringToSign(st.buf[:0], timeText, s, st.hex[:])
-	st.mac.Reset()
+	if st.of == k {
+		st.mac.Reset()
+	} else {
+		st.of, st.mac = k, k.keyed()
+	}
 	st.mac.Write(st.buf)
 	hex.Encode(dst, st.mac.Sum(st.sum[:0]))
 	if cap(st.buf) <= maxKept {
-		k.macs.Put(st)
+		macs.Put(st)
 	}
 }

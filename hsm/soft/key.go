@@ -101,7 +101,7 @@ func (k *key) DeriveKey(ctx context.Context, fixed []byte, out *[32]byte) error 
 	if err != nil {
 		return err
 	}
-	p.(*macKey).pool.sum(out[:], counterOne, fixed)
+	p.(*macKey).mac.sum(out[:], counterOne, fixed)
 	k.mu.RUnlock()
 	return nil
 }
@@ -114,7 +114,7 @@ func (k *key) MAC(ctx context.Context, msg []byte) ([]byte, error) {
 	}
 	defer k.mu.RUnlock()
 	mac := make([]byte, k.typ.SecretSize()) // the tags of HMAC types are as long as their keys
-	p.(*macKey).pool.sum(mac, nil, msg)
+	p.(*macKey).mac.sum(mac, nil, msg)
 	return mac, nil
 }
 

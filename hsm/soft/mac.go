@@ -7,38 +7,43 @@ import (
 	"sync"
 )
 
-// macPool computes HMACs under one key without allocating: states that have absorbed the key are kept and reset, which
-// saves two of the compressions of a short message and the set-up of the state.
-type macPool struct {
+// keyedMAC computes HMACs under one key.
+type keyedMAC struct {
+	hash func() hash.Hash
 	key  []byte
-	pool *sync.Pool
 }
 
+// macState has absorbed a key. Resetting it saves the set-up and two of the compressions of a short message.
 type macState struct {
+	of *keyedMAC
 	hash.Hash
 	sum [64]byte
 }
 
-// newMACPool copies key, of at least 14 bytes: crypto/hmac panics with fips140=only below that.
-func newMACPool(h func() hash.Hash, key []byte) *macPool {
-	p := &macPool{key: bytes.Clone(key)}
-	p.pool = &sync.Pool{New: func() any { return &macState{Hash: hmac.New(h, p.key)} }}
-	return p
-}
+// macStates are shared by all keys. One that is used again and again finds its own state there. A pool for
+// each of thousands of keys would cost the collector more than keying does.
+var macStates = sync.Pool{New: func() any { return new(macState) }}
+
+// newKeyedMAC copies key, of at least 14 bytes: crypto/hmac panics with fips140=only below that.
+func newKeyedMAC(h func() hash.Hash, key []byte) *keyedMAC { return &keyedMAC{h, bytes.Clone(key)} }
 
 // sum writes the first len(out) bytes of the HMAC over prefix || msg to out.
-func (p *macPool) sum(out, prefix, msg []byte) {
-	s := p.pool.Get().(*macState)
-	s.Reset()
+func (m *keyedMAC) sum(out, prefix, msg []byte) {
+	s := macStates.Get().(*macState)
+	if s.of == m && m.hash != nil {
+		s.Reset()
+	} else {
+		s.of, s.Hash = m, hmac.New(m.hash, m.key)
+	}
 	s.Write(prefix)
 	s.Write(msg)
 	copy(out, s.Sum(s.sum[:0]))
 	clear(s.sum[:])
-	p.pool.Put(s)
+	macStates.Put(s)
 }
 
-// wipe clears the key and drops the states. The caller makes sure that no sum is under way.
-func (p *macPool) wipe() {
-	clear(p.key)
-	p.pool = nil
+// wipe clears the key; a later sum panics. The caller makes sure that none is under way.
+func (m *keyedMAC) wipe() {
+	clear(m.key)
+	m.hash = nil
 }

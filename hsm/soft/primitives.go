@@ -15,16 +15,16 @@ import (
 )
 
 // macKey is a key of Symmetric or HMAC type.
-type macKey struct{ pool *macPool }
+type macKey struct{ mac *keyedMAC }
 
 func newMACKey(t hsm.KeyType, secret []byte) (primitive, error) {
 	if len(secret) != t.SecretSize() {
 		return nil, fmt.Errorf("%v key of %d bytes", t, len(secret))
 	}
-	return &macKey{newMACPool(macHash(t), secret)}, nil
+	return &macKey{newKeyedMAC(macHash(t), secret)}, nil
 }
 
-func (k *macKey) wipe() { k.pool.wipe() }
+func (k *macKey) wipe() { k.mac.wipe() }
 
 func macHash(t hsm.KeyType) func() hash.Hash {
 	switch t {

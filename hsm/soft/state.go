@@ -75,7 +75,7 @@ func (s *state) domain(id hsm.DomainID) (*domain, error) {
 type domain struct {
 	secret [2 * hsm.DomainKeySize]byte // wrapping key || authentication key
 	block  cipher.Block                // of the wrapping key
-	mac    *macPool                    // of the authentication key
+	mac    *keyedMAC                   // of the authentication key
 }
 
 // newDomain takes over the two keys, which the caller clears.
@@ -87,7 +87,7 @@ func newDomain(wrapKey, authKey []byte) (*domain, error) {
 	copy(d.secret[:], wrapKey)
 	copy(d.secret[hsm.DomainKeySize:], authKey)
 	d.block, _ = aes.NewCipher(d.wrapKey())
-	d.mac = newMACPool(func() hash.Hash { return sha256.New() }, d.authKey())
+	d.mac = newKeyedMAC(func() hash.Hash { return sha256.New() }, d.authKey())
 	return d, nil
 }
 

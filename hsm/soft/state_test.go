@@ -120,7 +120,7 @@ func TestCloseWipes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		secrets = append(secrets, k.(*key).p.(*macKey).pool.key)
+		secrets = append(secrets, k.(*key).p.(*macKey).mac.key)
 		if len(secrets) == 1 {
 			k.Destroy() // the other one is left to Close
 		}
@@ -307,7 +307,7 @@ func TestPoolAllocatesNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("under the race detector, which runs with -short, sync.Pool drops what it is given at random")
 	}
-	p := newMACPool(sha256.New, make([]byte, 32))
+	p := newKeyedMAC(sha256.New, make([]byte, 32))
 	var out [32]byte
 	msg := make([]byte, 100)
 	if n := testing.AllocsPerRun(200, func() { p.sum(out[:], counterOne, msg) }); n > 0.1 {
