@@ -32,6 +32,8 @@ type Authenticator struct {
 	keys    *sigv4.KeyCache[*fsm.AccessKey]
 	// callers holds one Caller for each access key row in use.
 	callers *cache.Cache[string, known]
+	// standings are those of users and roles by their IDs, for all their sessions without policies of their own.
+	standings *cache.Cache[string, *region.Standing]
 	// sessions are those of temporary credentials in use.
 	sessions sessionCache
 	bearers
@@ -50,7 +52,8 @@ func New(s *region.Service, log *slog.Logger) *Authenticator {
 	return &Authenticator{
 		service: s, keys: sigv4.NewKeyCache[*fsm.AccessKey](keyCacheSize),
 		callers: cache.New[string, known](cache.Shared, "callers"), sessions: newSessionCache(),
-		bearers: bearers{service: s, log: log, source: source},
+		standings: cache.New[string, *region.Standing](cache.Shared, "callers"),
+		bearers:   bearers{service: s, log: log, source: source},
 	}
 }
 
@@ -176,11 +179,23 @@ func (a *Authenticator) principal(st *fsm.State, account, id string, session *re
 	if user == nil {
 		return nil, Fault(sigv4.UnrecognizedClient())
 	}
-	standing := a.service.Standing(st, user, session)
+	standing := a.standing(st, user, session)
 	return &region.Caller{
 		Kind: region.PrincipalUser, Account: account, ARN: a.service.IdentityARN(user), PrincipalID: user.ID, UserName: user.Name,
 		Standing: standing, Session: session, Reads: append(reads, standing.Reads()...),
 	}, nil
+}
+
+func (a *Authenticator) standing(st *fsm.State, of *fsm.Identity, session *region.Session) *region.Standing {
+	if session == nil || len(session.Policies) > 0 || len(session.PolicyARNs) > 0 {
+		return a.service.Standing(st, of, session)
+	}
+	standing, ok := a.standings.Get(of.ID)
+	if !ok || !standing.Current(st) {
+		standing = a.service.Standing(st, of, nil)
+		a.standings.Put(of.Account, of.ID, standing)
+	}
+	return standing
 }
 
 // Forget drops what was derived from an access key that was replaced or removed.

@@ -22,13 +22,14 @@ func (a *Authenticator) Login(c *region.Call, digest [sha256.Size]byte) (*region
 	if l == nil || !originHolds(st, l) {
 		return nil, nil, fault.New(fault.UnrecognizedClientException, "The token has ended, or is of another region. Log in again.")
 	}
-	caller, ok := a.sessions.callers.Get(digest)
+	last, ok := a.sessions.callers.Get(digest)
+	caller := last.caller
 	if !ok || !caller.Standing.Current(st) || l.Provider != "" && caller.Reads[0] != caller.Session.Origin(st) {
 		var err error
 		if caller, err = a.loginCaller(st, l); err != nil {
 			return nil, nil, err
 		}
-		a.sessions.callers.Put(l.Account, digest, caller)
+		a.sessions.callers.Put(l.Account, digest, sessionCaller{caller: caller})
 	}
 	if c.Millis() >= l.Expires {
 		return caller, l, fault.New(fault.UnrecognizedClientException, "The token expired at %s. Log in again.",

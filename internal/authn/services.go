@@ -3,6 +3,7 @@ package authn
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
@@ -73,16 +74,24 @@ func (a *Authenticator) onBehalf(ctx context.Context, st *fsm.State, id, token s
 		}
 		return a.caller(st, row)
 	}
-	o, err := a.open(ctx, st, id, token)
+	digest := idOf(id, token)
+	session, err := a.open(ctx, st, digest, id, token)
 	switch {
 	case errors.Is(err, region.ErrSessionToken):
 		return nil, unknown
 	case err != nil:
 		return nil, fault.From(err)
-	case !now.Before(o.session.Expires):
+	case !now.Before(session.Expires):
 		return nil, Fault(sigv4.ExpiredToken())
-	case o.session.Ended(st):
+	case session.Ended(st):
 		return nil, unknown
 	}
-	return a.sessionCaller(st, o, id)
+	if last, _ := a.sessions.callers.Get(digest); last.current(st) {
+		return last.caller, nil
+	}
+	c, err := a.newSessionCaller(st, session, strings.Clone(id)) // it is a part of a header
+	if err == nil {
+		a.sessions.callers.Put(c.Account, digest, sessionCaller{caller: c})
+	}
+	return c, err
 }

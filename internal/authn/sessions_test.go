@@ -12,9 +12,11 @@ func TestSweep(t *testing.T) {
 	c, now := newSessionCache(), time.Now()
 	expired, valid := sessionID{1}, sessionID{2}
 	for id, left := range map[sessionID]time.Duration{expired: 0, valid: time.Second} {
-		c.opened.Put("account", id, &region.Session{Expires: now.Add(left)})
-		c.callers.Put("account", id, &region.Caller{})
+		s := &region.Session{Expires: now.Add(left)}
+		c.opened.Put("account", id, s)
+		c.callers.Put("account", id, sessionCaller{caller: &region.Caller{Session: s}})
 	}
+	c.callers.Put("account", sessionID{3}, sessionCaller{caller: &region.Caller{}}) // a user's login
 	c.sweep(now)
 	for id, want := range map[sessionID]bool{expired: false, valid: true} {
 		_, opened := c.opened.Get(id)
