@@ -10,8 +10,8 @@ import (
 // gcHeadroom is the minimum of garbage, in bytes, that accumulates before a collection. The live memory of a node with few keys is a few
 // megabytes. Go's default, a collection whenever that has doubled, would mean dozens of collections a second under load: a fifth of the
 // processor time of a request, since every collection also shrinks stacks that the next requests must grow again. A node with many keys
-// follows the default, with this minimum.
-const gcHeadroom = 64 << 20
+// lets gcFactor times its live memory accumulate, but beyond the default no more than maxGCHeadroom, or a quarter of its memory limit.
+const gcHeadroom, gcFactor, maxGCHeadroom = 64 << 20, 3, 512 << 20
 
 // defaultGCPercent is Go's own value: collect when the live memory has doubled.
 const defaultGCPercent = 100
@@ -22,18 +22,22 @@ const minGCHeap = 4 << 20
 // gcPacer adjusts the collector's target after each collection.
 type gcPacer struct {
 	scanned []metrics.Sample
-	percent int // in force
+	percent int    // in force
+	most    uint64 // headroom
 }
 
 // gcEnd becomes garbage at once, so that its finalizer runs after each collection.
 type gcEnd struct{ _ *int }
 
 // paceCollector applies gcHeadroom from now on, unless the operator has set GOGC.
-func paceCollector() {
+func paceCollector(memoryLimit int64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	p := &gcPacer{percent: defaultGCPercent}
+	p := &gcPacer{percent: defaultGCPercent, most: maxGCHeadroom}
+	if memoryLimit > 0 {
+		p.most = min(p.most, uint64(memoryLimit/4))
+	}
 	// The collector's percentage refers to these.
 	for _, name := range []string{"/gc/heap/live:bytes", "/gc/scan/stack:bytes", "/gc/scan/globals:bytes"} {
 		p.scanned = append(p.scanned, metrics.Sample{Name: name})
@@ -48,7 +52,8 @@ func (p *gcPacer) next(*gcEnd) {
 	for _, s := range p.scanned {
 		sum += s.Value.Uint64()
 	}
-	want := max(defaultGCPercent, int(gcHeadroom*defaultGCPercent/max(sum, minGCHeap)))
+	headroom := max(gcHeadroom, min(gcFactor*sum, p.most))
+	want := max(defaultGCPercent, int(headroom*defaultGCPercent/max(sum, minGCHeap))) //nolint:gosec // below 2^14
 	// A change stops the world for a moment, so small ones are left out.
 	if d := want - p.percent; d > p.percent/8 || d < -p.percent/8 {
 		debug.SetGCPercent(want)

@@ -23,6 +23,6 @@ func BenchmarkCollector(b *testing.B) {
 		b.ReportMetric(float64(spent[1].Value.Uint64()-cycles)*1e6/float64(b.N), "collections/Mop")
 	}
 	b.Run("default", garbage)
-	paceCollector() // for the rest of the process
+	paceCollector(0) // for the rest of the process
 	b.Run("paced", garbage)
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/trentkms/trent/hsm/soft"
 	"github.com/trentkms/trent/internal/consolesession"
 	"github.com/trentkms/trent/internal/continuous"
+	"github.com/trentkms/trent/internal/memory"
 	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/diskmark"
@@ -115,7 +116,7 @@ func OpenWith(cfg *config.File, log *slog.Logger, bootstrap bool, outside Outsid
 
 // openAt is OpenWith for a log that is in another directory for the time being.
 func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, outside Outside) (_ *Node, err error) {
-	paceCollector()
+	paceCollector(memory.Process().Limit)
 	n := &Node{cfg: cfg, log: log, outside: outside, metrics: newRegistry(), started: time.Now(), opened: make(chan struct{}), dismissed: make(chan struct{}), failed: make(chan error, 1)}
 	n.volumes = newVolumes(cfg)
 	n.displacements = displacedMetric(n.metrics)
