@@ -35,12 +35,12 @@ func (b *bench) fleetCost(ctx context.Context) error {
 		head:  []string{"traffic", "server", "µs", "times the ceiling's", "all rounds together", "requests/s", "p50 µs", "own memory MiB"},
 	}
 	t.note("A median hides work that comes in few rounds, such as collecting garbage. All rounds together have it.")
-	hsms := []settings{{}}
+	hsms := []settings{{loadedKeys: b.loadedKeys}}
+	t.note("Trent has loaded_keys = %d.", b.loadedKeys)
 	if module, err := softhsm.Module(); err != nil {
 		t.note("%v.", err)
 	} else if b.chosen("SoftHSM2") {
 		hsms = append(hsms, settings{module: module, loadedKeys: b.loadedKeys})
-		t.note("SoftHSM2 has loaded_keys = %d.", b.loadedKeys)
 	}
 	for _, size := range fleetSizes {
 		if size.keys < b.fleetFrom || size.keys > b.fleetTo {
@@ -132,7 +132,7 @@ func (b *bench) auditSize(ctx context.Context) error {
 }
 
 func (b *bench) auditRow(ctx context.Context, t *table, size fleetSize, ceiling *server) error {
-	r, err := b.startFleet(ctx, size, settings{zstd: true})
+	r, err := b.startFleet(ctx, size, settings{zstd: true, loadedKeys: b.loadedKeys})
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (b *bench) auditRow(ctx context.Context, t *table, size fleetSize, ceiling 
 		}
 	}
 	name := strings.TrimSuffix(find(".head")[wanted], ".head")
-	for len(find(".jsonl")) > 1 && ctx.Err() == nil {
+	for (len(find(".jsonl")) > 1 || len(find(".tmp")) > 0) && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 	now, err := own.processorTime()

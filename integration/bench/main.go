@@ -135,7 +135,7 @@ func parseFlags(args []string) (*options, error) {
 	f.StringVar(&o.profile, "cpuprofile", "", "file to write a CPU profile of trent to, taken during the parts fleet and sync; -trent must be built with -tags profile")
 	f.IntVar(&o.fleetFrom, "fleet-from", 1, "leave out fleets with fewer keys")
 	f.IntVar(&o.fleetTo, "fleet-to", 200_000, "leave out fleets with more keys")
-	f.IntVar(&o.loadedKeys, "loaded-keys", 50_000, "loaded_keys of SoftHSM2 in the part fleet; 0 for the default")
+	f.IntVar(&o.loadedKeys, "loaded-keys", 50_000, "loaded_keys in the parts fleet and audit; 0 for the default")
 	f.StringVar(&o.keep, "keep", "", "directory in which the fleets' regions stay for the next run, since filling them takes minutes")
 	f.StringVar(&o.vault, "vault", findVault(), "HashiCorp Vault's program, to compare with")
 	f.DurationVar(&o.soakFor, "soak", time.Hour, "duration of the part soak")
