@@ -24,7 +24,7 @@ const (
 	GapUnreachable GapReason = "Unreachable" // a member did not answer
 	GapNodeRemoved GapReason = "NodeRemoved" // a node has left the region with what it recorded
 	GapExpired     GapReason = "Expired"     // removed by retention, or archived
-	GapNotCounted  GapReason = "NotCounted"  // usage: before an upgrade, or lost in a crash
+	GapNotCounted  GapReason = "NotCounted"  // usage: before an upgrade, lost in a crash, or too many series
 	GapQuietKey    GapReason = "QuietKey"    // usage: only the busiest keys are counted by the minute
 )
 

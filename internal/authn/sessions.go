@@ -38,6 +38,11 @@ type sessionCaller struct {
 	key    *sigv4.SigningKey // for scope; nil if the session has signed nothing
 }
 
+// givesWayTo reports whether the key of another scope is worth more: most calls are those of KMS.
+func (s *sessionCaller) givesWayTo(scope sigv4.Scope, regionName string) bool {
+	return scope != s.scope && scope.Service == "kms" && scope.Region == regionName && scope.Date >= s.scope.Date
+}
+
 // current reports whether there is a caller, and the state still has what it was made of.
 func (s *sessionCaller) current(st *fsm.State) bool {
 	c := s.caller
@@ -88,7 +93,7 @@ func (a *Authenticator) session(ctx context.Context, st *fsm.State, sig *sigv4.R
 		return nil, Fault(sigv4.ExpiredToken())
 	case session.Ended(st):
 		return nil, Fault(sigv4.UnrecognizedClient())
-	case last.current(st) && last.scope.Date >= scope.Date:
+	case last.current(st) && !last.givesWayTo(scope, a.service.Region()):
 		return last.caller, nil
 	}
 	// The strings are parts of the request's headers, which must not live as long as the cache.

@@ -134,10 +134,12 @@ func (s series) in(unit shape.Opt[string]) []point {
 
 // read returns a metric of the caller's account. One that does not exist has no points.
 func (g *Region) read(ctx context.Context, c *region.Call, m *metric, w window) (series, error) {
-	if err := c.Work.Expensive(); err != nil { // even the points that are worked out take milliseconds
-		return series{}, err
-	}
 	account, keyARN, store := c.Caller.Account, m.value("KeyArn"), m.value("CustomKeyStoreId")
+	if m.is(expiryMetric(m.value("KeyId"))) || m.is(credentialMetric(store)) {
+		if err := c.Work.Expensive(); err != nil { // working out two weeks takes milliseconds
+			return series{}, err
+		}
+	}
 	switch operation := m.value("Resource"); {
 	case m.is(callMetric(operation)) && strings.HasPrefix(operation, "CryptographicOperations"):
 		return series{}, invalidValue("Trent counts calls by operation, not by quota: use a Resource such as Decrypt.")

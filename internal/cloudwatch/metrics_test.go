@@ -11,6 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testutil"
 	"github.com/trentkms/trent/internal/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/work"
@@ -144,10 +146,14 @@ func TestQueriesTakeTurns(t *testing.T) {
 		turns.events = append(turns.events, "ask")
 		return &usage.Report{}
 	}}
-	c, m := &region.Call{Now: noon, Caller: &region.Caller{}, Work: new(work.NewQueued(t.Context(), turns))}, callMetric("Decrypt")
-	_, err := g.read(t.Context(), c, &m, window{noon.Add(-day), noon, time.Minute})
-	if want := []string{"begin", "end", "ask"}; err != nil || !slices.Equal(turns.events, want) {
-		t.Errorf("read = %v after %v, want success after %v", err, turns.events, want)
+	c := &region.Call{
+		Now: noon, State: testutil.Must(fsm.New(fsm.Options{Fatal: func(err error) { t.Error(err) }}))(t).State(), Caller: &region.Caller{}, Work: new(work.NewQueued(t.Context(), turns)),
+	}
+	for _, m := range []metric{expiryMetric("k"), callMetric("Decrypt")} {
+		testutil.Must(g.read(t.Context(), c, &m, window{noon.Add(-day), noon, time.Minute}))(t)
+	}
+	if want := []string{"begin", "end", "ask"}; !slices.Equal(turns.events, want) {
+		t.Errorf("points that are worked out, then counts: %v, want %v", turns.events, want)
 	}
 }
 

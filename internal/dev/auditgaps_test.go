@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/kms"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/cli/auditcmd"
@@ -66,6 +68,11 @@ func TestPartialResultsSaySo(t *testing.T) {
 		}
 	}
 	check("with all nodes", 3, "", false)
+	if !slices.ContainsFunc(testutil.Must(g.nodes[1].Metrics().Gather())(t), func(f *dto.MetricFamily) bool {
+		return f.GetName() == "trent_expensive_seconds_total"
+	}) {
+		t.Error("a node has answered the questions of another without a turn at expensive work")
+	}
 	stop[2]()
 	nodetest.Wait(t, "a leader", func() bool { return g.nodes[0].Readable(t.Context()) == nil })
 	check("with a node down", 2, "Node "+nodes[2].Node+" did not answer", true)

@@ -25,8 +25,8 @@ const (
 	// A late probe lengthens the rests, any other shortens them. They settle where one in twenty is late.
 	lengthen, shorten    = 1.25, 0.99
 	minFactor, maxFactor = 0.05, 9
-	// maxRest keeps a request that waits for its turn within its deadline.
-	maxRest = 5 * time.Second
+	// maxRest is less than a node waits for the usage counts of another.
+	maxRest = 2 * time.Second
 	// probeFor is how long probes go on after a rest.
 	probeFor = 10 * time.Second
 )

@@ -28,9 +28,10 @@ type Limits struct {
 	// Bodies are shared by the client's network, since they are read before the caller is known. So are
 	// the responses to unknown callers, apart from those to accounts.
 	bodies, responses, anonymous *fair.Bytes
+	questions                    *fair.Bytes // counts the calls of InTurn
 
-	lastTenant atomic.Pointer[atomic.Int64] // its slots
-	mixedAt    atomic.Int64                 // when the tenant last changed, in Unix seconds
+	lastTenant atomic.Pointer[string]
+	mixedAt    atomic.Int64 // when the tenant last changed, in Unix seconds
 
 	refused *prometheus.CounterVec
 	worked  *prometheus.CounterVec
@@ -54,6 +55,8 @@ const (
 	largeResponse = 16 << 10
 	// While memory is short, a tenant keeps some slots and bytes: only one who wants more is refused.
 	slotsWhenShort, bytesWhenShort = 16, 2 << 20
+	// maxQuestions leaves most of the places of a connection between nodes to read rounds and changes.
+	maxQuestions = 256
 	// aloneAfter is how many seconds after the last request of another tenant one counts as alone.
 	aloneAfter = 10
 	// strangers is the tenant of all requests whose caller is not known.
@@ -69,6 +72,7 @@ func NewLimits(cfg LimitsConfig) *Limits {
 		bodies:    fair.NewBytes(min(maxBodies, memory/16)),
 		responses: fair.NewBytes(min(maxResponses, memory/16)),
 		anonymous: fair.NewBytes(min(maxResponses, memory/16) / 4),
+		questions: fair.NewBytes(maxQuestions),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "trent_limit_refused_total",
 			Help: "Requests refused because their account (or address, if anonymous) had used up its share of a resource.",
@@ -140,10 +144,10 @@ func (l *Limits) Register(r prometheus.Registerer) {
 	)
 }
 
-// saw notes the tenant of a request, by its slots.
-func (l *Limits) saw(tenant *atomic.Int64, at time.Time) {
-	if last := l.lastTenant.Load(); last != tenant {
-		l.lastTenant.Store(tenant)
+// saw notes the tenant of a request.
+func (l *Limits) saw(tenant string, at time.Time) {
+	if last := l.lastTenant.Load(); last == nil || *last != tenant {
+		l.lastTenant.Store(new(tenant))
 		if last != nil && l.mixedAt.Load() != at.Unix() {
 			l.mixedAt.Store(at.Unix())
 		}
@@ -185,13 +189,20 @@ func (l *Limits) wait(ctx context.Context, tenant string, long bool) (work.Turn,
 // InTurn does expensive work for an account outside its request, which may be on another node and must
 // not hold a turn meanwhile. Work for the account "" is the node's own, and does not wait.
 func (l *Limits) InTurn(ctx context.Context, account string, long bool, do func() error) error {
-	if account != "" {
-		t, err := l.wait(ctx, account, long)
-		if err != nil {
-			return err
-		}
-		defer t.Done()
+	if account == "" {
+		return do()
 	}
+	if !l.questions.Take(account, 1, math.MaxInt64) {
+		l.refused.WithLabelValues("processor", account).Inc()
+		return fault.Unavailable(ErrCrowded)
+	}
+	defer l.questions.Return(account, 1)
+	l.saw(account, time.Now())
+	t, err := l.wait(ctx, account, long)
+	if err != nil {
+		return err
+	}
+	defer t.Done()
 	return do()
 }
 

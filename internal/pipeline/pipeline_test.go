@@ -8,8 +8,12 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
+	"time"
 
 	"github.com/trentkms/trent/region/fault"
 )
@@ -72,6 +76,41 @@ func TestQuotasCountOnce(t *testing.T) {
 }
 
 // A network that floods the node before authentication gets four fifths of the room, for requests and for bodies.
+// TestQuestionsOfOtherNodes: they wait in the account's turn, and one account cannot take all their places.
+func TestQuestionsOfOtherNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, end := NewLimits(LimitsConfig{}), make(chan struct{})
+		var all sync.WaitGroup
+		var refused, done atomic.Int64
+		ask := func(account string) {
+			all.Go(func() {
+				if errors.Is(l.InTurn(t.Context(), account, true, func() error { <-end; done.Add(1); return nil }), ErrCrowded) {
+					refused.Add(1)
+				}
+			})
+			synctest.Wait()
+		}
+		for range maxQuestions {
+			ask("loud")
+		}
+		if got := refused.Load(); got != maxQuestions/5 || !l.alone(time.Now()) {
+			t.Errorf("%d of one account's %d questions are refused, want a fifth, and the account alone", got, maxQuestions)
+		}
+		if ask("quiet"); refused.Load() != maxQuestions/5 || l.alone(time.Now()) {
+			t.Error("another account's question is refused, or leaves the first account alone")
+		}
+		if err := l.InTurn(t.Context(), "", true, func() error { return ErrBusy }); !errors.Is(err, ErrBusy) {
+			t.Errorf("the node's own work = %v, want it done at once", err)
+		}
+		close(end)
+		all.Wait()
+		if got := done.Load() + refused.Load(); got != maxQuestions+1 || l.questions.Taken() != 0 {
+			t.Errorf("%d questions have ended and %d hold a place, want all and none", got, l.questions.Taken())
+		}
+		time.Sleep(time.Minute) // for the probes to end
+	})
+}
+
 func TestNetworksShare(t *testing.T) {
 	p := New(Config{Slots: 100, Limits: NewLimits(LimitsConfig{Memory: 160 << 20})})
 	body := strings.Repeat("x", 100<<10)

@@ -47,7 +47,12 @@ func sharedActions(written []string, not bool) actionSet {
 	place := &recentActions[maphash.String(actionsSeed, text)%uint64(len(recentActions))]
 	s := place.Load()
 	if s == nil || s.not != not || !slices.Equal(s.written, written) {
-		s = new(compileActions(written, not))
+		// The strings are parts of a document, which other policies must not keep alive.
+		own := make([]string, len(written))
+		for i, w := range written {
+			own[i] = strings.Clone(w)
+		}
+		s = new(compileActions(own, not))
 		place.Store(s)
 	}
 	return *s
