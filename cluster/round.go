@@ -55,7 +55,6 @@ type reader struct {
 	peers     Peers
 	clocks    *clocks
 	reask     time.Duration
-	quickest  atomic.Pointer[majority] // nil if none is known
 
 	rounds  atomic.Uint64 // configurations asked under
 	asked   atomic.Uint64 // questions sent to other voters
@@ -63,21 +62,6 @@ type reader struct {
 	redone  atomic.Uint64 // rounds thrown away because the configuration had changed
 	lowered atomic.Uint64 // answers after the majority's that lowered the target
 }
-
-// majority are the voters whose answers came first in a round that asked all. Any majority will do, so the
-// next rounds ask only them, which halves the messages of a busy node.
-type majority struct {
-	cfgIndex uint64
-	voters   []raft.Server
-	until    time.Time
-}
-
-const (
-	// majorityLasts is how long a majority is asked alone. The others' clocks are to be heard too.
-	majorityLasts = 100 * time.Millisecond
-	// askRestAfter is when the other voters are asked, if a round with a majority has no result.
-	askRestAfter = 5 * time.Millisecond
-)
 
 // round runs one read round. The state it returns holds every change acknowledged before the call.
 func (r *reader) round(ctx context.Context) (*fsm.State, error) {
@@ -121,23 +105,16 @@ func (r *reader) under(ctx context.Context, cfgIndex uint64, voters []raft.Serve
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r.rounds.Add(1)
-	q := &question{reader: r, answers: make(chan heard), open: map[raft.ServerID]int{}}
+	q := &question{reader: r, voters: voters, answers: make(chan heard), open: map[raft.ServerID]int{}}
 	t := newTally(len(voters))
 	w := waiter{fsm: r.fsm, reached: make(chan *fsm.State)}
-	first, wait := voters, r.reask
-	if m := r.quickest.Load(); m != nil && m.cfgIndex == cfgIndex && time.Now().Before(m.until) {
-		first, wait = m.voters, min(wait, askRestAfter)
-	}
-	if err := q.ask(ctx, t, first); err != nil {
+	if err := q.ask(ctx, t); err != nil {
 		return nil, err
 	}
-	again := time.NewTimer(wait)
+	again := time.NewTimer(r.reask)
 	defer again.Stop()
-	for few := len(first) < len(voters); ; {
+	for {
 		if target, ok := t.target(); ok {
-			if len(first) == len(voters) && t.count() == t.majority && t.majority < len(voters) {
-				r.quickest.Store(&majority{cfgIndex, t.answered(voters), time.Now().Add(majorityLasts)})
-			}
 			if s := w.at(ctx, target); s != nil {
 				return r.accept(s, cfgIndex), nil
 			}
@@ -150,16 +127,11 @@ func (r *reader) under(ctx context.Context, cfgIndex uint64, voters []raft.Serve
 		case s := <-w.reached:
 			return r.accept(s, cfgIndex), nil
 		case <-again.C:
-			next := voters
 			if i, _ := r.fsm.State().Config(); i != cfgIndex {
 				return nil, nil
 			}
-			if r.quickest.Store(nil); few {
-				few, next = false, slices.DeleteFunc(slices.Clone(voters), func(v raft.Server) bool { return slices.Contains(first, v) })
-			} else {
-				r.reasked.Add(1)
-			}
-			if err := q.ask(ctx, t, next); err != nil {
+			r.reasked.Add(1)
+			if err := q.ask(ctx, t); err != nil {
 				return nil, err
 			}
 			again.Reset(r.reask)
@@ -184,6 +156,7 @@ const maxOpen = 3
 // question puts the round's question to the voters and collects what they say.
 type question struct {
 	*reader
+	voters  []raft.Server
 	answers chan heard
 	open    map[raft.ServerID]int // unanswered questions
 	last    error                 // the latest failure, for the error text
@@ -196,10 +169,10 @@ type heard struct {
 	err    error
 }
 
-// ask asks voters, among which this node can be. Questions under way stay open: however slow, their answers were given after the round began. It
+// ask asks every voter, this node included. Questions under way stay open: however slow, their answers were given after the round began. It
 // returns an error if this node itself cannot answer because its disk has failed.
-func (q *question) ask(ctx context.Context, t *tally, voters []raft.Server) error {
-	for _, v := range voters {
+func (q *question) ask(ctx context.Context, t *tally) error {
+	for _, v := range q.voters {
 		if v.ID == q.self {
 			last, err := q.local()
 			if err != nil {
@@ -225,7 +198,7 @@ func (q *question) ask(ctx context.Context, t *tally, voters []raft.Server) erro
 			}
 		}()
 	}
-	if q.peers == nil && len(voters) > 1 {
+	if q.peers == nil && len(q.voters) > 1 {
 		q.last = errors.New("no way to ask other voters is configured")
 	}
 	return nil
@@ -254,14 +227,6 @@ func newTally(voters int) *tally {
 }
 
 func (t *tally) count() int { return len(t.of) }
-
-// answered returns those of the voters that have.
-func (t *tally) answered(voters []raft.Server) []raft.Server {
-	return slices.DeleteFunc(slices.Clone(voters), func(v raft.Server) bool {
-		_, has := t.of[v.ID]
-		return !has
-	})
-}
 
 // add records an answer, and reports whether it lowered an existing target. All answers of a round were given after it
 // began, so of two by the same voter either may be used.

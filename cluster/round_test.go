@@ -296,45 +296,6 @@ func TestRoundAsksAgain(t *testing.T) {
 	})
 }
 
-func TestBusyRoundsAskOnlyAMajority(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var silent atomic.Bool
-		var tail atomic.Uint64
-		l := newRoundLab(t, "a", peersFunc(func(ctx context.Context, id raft.ServerID) (Answer, error) {
-			last := map[string]uint64{"b": 5 + tail.Load(), "c": 5}
-			if id == "c" {
-				time.Sleep(time.Millisecond)
-			} else if silent.Load() {
-				last = nil
-			}
-			return says(last)(ctx, id)
-		}), "a", "b", "c")
-		l.apply(5)
-		check := func(when string, questions uint64, takes time.Duration) {
-			t.Helper()
-			before, start := l.asked.Load(), time.Now()
-			got, err := l.run(time.Second)
-			if asked := l.asked.Load() - before; got != 5 || err != nil || asked != questions || time.Since(start) != takes {
-				t.Errorf("%s: served %d, %v after %d questions and %v; want 5 after %d and %v", when, got, err, asked, time.Since(start), questions, takes)
-			}
-			synctest.Wait()
-		}
-		check("at first", 2, 0)
-		check("right after", 1, 0)
-		time.Sleep(majorityLasts)
-		check("later", 2, 0)
-		tail.Store(90)
-		check("the quickest has a tail that is never committed", 2, askRestAfter+time.Millisecond)
-		tail.Store(0)
-		check("the tail is gone", 2, 0)
-		silent.Store(true)
-		check("the quickest falls silent", 2, askRestAfter+time.Millisecond)
-		check("it stays silent", 2, time.Millisecond)
-		check("the other has taken its place", 1, time.Millisecond)
-		time.Sleep(time.Second)
-	})
-}
-
 func TestRoundWithoutPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newRoundLab(t, "a", nil, "a", "b")
