@@ -87,6 +87,7 @@ func strange(op *history.Op, restores, alone []history.Op) bool {
 type standing struct {
 	user, policy     string // unique id, and what the policy allows; "" for none
 	role, rolePolicy string
+	deletedRoles     []string        // unique ids, which no later role has
 	keys             map[string]bool // access key id -> active
 }
 
@@ -105,7 +106,7 @@ func (s standing) change(op *history.Op) (next standing, ok bool) {
 	case "CreateRole":
 		s.role = id
 	case "DeleteRole":
-		s.role = ""
+		s.role, s.deletedRoles = "", append(slices.Clip(s.deletedRoles), s.role)
 	case "PutRolePolicy", "DeleteRolePolicy":
 		s.rolePolicy = op.In["value"]
 	case "CreateAccessKey", "UpdateAccessKey", "DeleteAccessKey":
@@ -151,7 +152,10 @@ func (s standing) listed() string {
 	return strings.Join(all, ",")
 }
 
-func sameID(a, b string) bool { return a == b || a == anyID && b != "" }
+// hasRole reports whether the person's role can be the one with this unique id.
+func (s standing) hasRole(id string) bool {
+	return s.role == id || s.role == anyID && id != "" && !slices.Contains(s.deletedRoles, id)
+}
 
 // invalidToken is what services other than KMS answer to a deleted access key.
 const invalidToken = "InvalidClientTokenId"
@@ -174,7 +178,7 @@ func (s standing) fits(op *history.Op) bool {
 			return refused == unknownCaller
 		}
 		if role := op.In["role"]; role != "" {
-			unknown, policy = unknown || !sameID(s.role, role), s.rolePolicy
+			unknown, policy = unknown || !s.hasRole(role), s.rolePolicy
 		}
 		switch refused {
 		case "":
@@ -184,7 +188,7 @@ func (s standing) fits(op *history.Op) bool {
 		}
 		return is(unknownCaller, unknown)
 	case "AssumeRole":
-		return is("", active && sameID(s.role, op.Out["id"])) || is("AccessDenied", active && s.role == "") || is(invalidToken, !active)
+		return is("", active && s.hasRole(op.Out["id"])) || is("AccessDenied", active && s.role == "") || is(invalidToken, !active)
 	case "GetSessionToken":
 		return is("", active) || is(invalidToken, !active)
 	case "TagUser":
@@ -192,7 +196,7 @@ func (s standing) fits(op *history.Op) bool {
 	case "GetUserPolicy":
 		return is("", s.policy != "" && s.policy == op.Out["value"]) || is(noEntity, s.policy == "")
 	case "GetRole":
-		return is("", s.role != "" && sameID(s.role, op.Out["id"])) || is(noEntity, s.role == "")
+		return is("", s.role != "" && s.hasRole(op.Out["id"])) || is(noEntity, s.role == "")
 	case "ListAccessKeys":
 		return is("", s.user != "" && s.lists(op.Out["keys"])) || is(noEntity, s.user == "")
 	case "CreateUser":

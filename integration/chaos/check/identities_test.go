@@ -13,6 +13,11 @@ func TestIdentities(t *testing.T) {
 	const deleted = made + `
 		20-21 DeleteAccessKey ann in:home=h in:accessKeyId=A -> ok @f
 		`
+	const madeAgain = made + `
+		20-21 DeleteRole ann in:home=h -> ok @h
+		22-? CreateRole ann in:home=h -> unknown @f
+		24-25 GetRole ann -> ok out:id=S @f
+		`
 	judgements(t, IdentitiesName, Identities, []judgement{
 		{"a region that is late", made + `
 			11-12 Encrypt ann in:accessKeyId=A in:value=v1 -> UnrecognizedClientException @g
@@ -57,6 +62,12 @@ func TestIdentities(t *testing.T) {
 			22-23 CreateRole ann in:home=h -> ok out:id=S @h
 			24-25 PutRolePolicy ann in:home=h in:value=w1 -> ok @h
 			26-27 Encrypt ann in:accessKeyId=A in:issuer=h in:trusted=1 in:role=R in:value=w1 -> ok @h`, "fits no state"},
+		{"a session of the role before one that nobody was told", madeAgain + `
+			26-27 Encrypt ann in:accessKeyId=A in:issuer=h in:trusted=1 in:role=R in:value=w1 -> UnrecognizedClientException @f`, ""},
+		{"that session goes on", madeAgain + `
+			26-27 Encrypt ann in:accessKeyId=A in:issuer=h in:trusted=1 in:role=R in:value=w1 -> ok @f`, "fits no state"},
+		{"a session of the role that nobody was told is refused", madeAgain + `
+			26-27 Encrypt ann in:accessKeyId=A in:issuer=h in:trusted=1 in:role=S in:value=w1 -> UnrecognizedClientException @f`, "fits no state"},
 		{"a session of a stranger", made + `
 			11-12 Encrypt ann in:accessKeyId=A in:issuer=g in:role=R in:value=w1 -> ok @f`, "fits no state"},
 		{"a change of unknown outcome", made + `
