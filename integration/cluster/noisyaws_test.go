@@ -175,7 +175,7 @@ func serviceNoises(n *neighbours) []noise {
 func anonymousNoises(n *neighbours) []noise {
 	unsigned := n.caller(anonymousAddress, sigv4.Credentials{})
 	forger := n.caller(anonymousAddress, sigv4.Credentials{AccessKeyID: n.Quiet.AccessKeyID, SecretAccessKey: bytes.Repeat([]byte("x"), 40)})
-	list, head := kmsRequest("ListKeys", `{}`), "POST / HTTP/1.1\r\nHost: node\r\nX-Amz-Target: TrentService.Encrypt\r\n"
+	list, head := kmsRequest("ListKeys", `{}`), "POST / HTTP/1.1\r\nHost: node\r\nContent-Type: application/x-amz-json-1.1\r\nX-Amz-Target: TrentService.Encrypt\r\n"
 	sends := func(text string) func(context.Context, *process, int) string {
 		b := []byte(text)
 		return func(ctx context.Context, p *process, _ int) string { return unsigned.stall(ctx, p.api, b) }
