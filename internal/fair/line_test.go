@@ -83,18 +83,14 @@ func TestRests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const takes = 10 * time.Millisecond
 		var crowded atomic.Bool
-		r := &Rests{Yield: func() {
-			if crowded.Load() {
-				time.Sleep(2 * onTime)
-			}
-		}}
+		r := &Strain{Machine: Machine{Yield: lateIf(&crowded)}}
 		q := NewQueue(2, func() bool { return false })
 		share := func() int64 { // of the last second of some
 			var all sync.WaitGroup
 			turns := clients(&all, 4, 10*time.Second, func() {
 				turn, _ := q.Wait(t.Context(), "a", false)
 				time.Sleep(takes)
-				turn.Rest(r.After(turn.Took()))
+				turn.Rest(r.Rest(turn.Took()))
 				turn.Done()
 			})
 			time.Sleep(8 * time.Second)
@@ -131,7 +127,7 @@ func TestRests(t *testing.T) {
 func TestPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const takes = 200 * time.Microsecond
-		p, processor := NewPace(), make(chan struct{}, 1)
+		p, processor := NewPace(new(Strain)), make(chan struct{}, 1)
 		call := func(tenant string) time.Duration {
 			start := time.Now()
 			processor <- struct{}{}

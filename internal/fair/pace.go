@@ -13,6 +13,8 @@ import (
 // While requests wait for a processor, the tenant that has cost the most is delayed more and more.
 // Delays fade when they no longer wait. It is safe for concurrent use.
 type Pace struct {
+	strain *Strain
+
 	mu       sync.Mutex
 	began    time.Time // the round
 	requests int64
@@ -33,8 +35,8 @@ const (
 )
 
 // NewPace makes a pace that delays nobody yet.
-func NewPace() *Pace {
-	return &Pace{began: time.Now(), costs: map[string]int{}, delays: map[string]time.Duration{}}
+func NewPace(strain *Strain) *Pace {
+	return &Pace{strain: strain, began: time.Now(), costs: map[string]int{}, delays: map[string]time.Duration{}}
 }
 
 // Served counts a request that has moved some bytes and waited for a processor, and returns for how
@@ -68,7 +70,8 @@ func (p *Pace) endRound(took time.Duration) {
 			delete(p.delays, tenant)
 		}
 	}
-	if rounds < 10 && most > modestCost*rounds && p.waited > time.Duration(p.requests)*saturatedWait {
+	// With spare threads, requests wait in the kernel's queues, where only the strain shows.
+	if rounds < 10 && most > modestCost*rounds && (p.strain.Saturated() || p.waited > time.Duration(p.requests)*saturatedWait) {
 		p.delays[heaviest] = min(max(before, minDelay)*3/2, maxDelay)
 	}
 	p.began, p.requests, p.waited = time.Now(), 0, 0

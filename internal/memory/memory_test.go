@@ -41,7 +41,7 @@ func TestCgroupLimit(t *testing.T) {
 
 func TestDataLeft(t *testing.T) {
 	for _, c := range []struct{ data, stack, processors, want int64 }{ // in MiB
-		{0, 8, 2, 0}, {1024, 8, 2, 752}, {1024, 1, 2, 934}, {1024, 0, 2, 908}, {4096, 8, 64, 3328}, {256, 8, 2, 128},
+		{0, 8, 2, 0}, {1024, 8, 2, 704}, {1024, 1, 2, 928}, {1024, 0, 2, 896}, {4096, 8, 64, 3280}, {256, 8, 2, 128},
 	} {
 		if got := dataLeft(c.data<<20, c.stack<<20, int(c.processors)) >> 20; got != c.want {
 			t.Errorf("dataLeft(%d MiB, %d MiB, %d) = %d MiB, want %d", c.data, c.stack, c.processors, got, c.want)

@@ -20,7 +20,7 @@ import (
 type Limits struct {
 	memoryShort func() bool
 	queue       *fair.Queue
-	rests       fair.Rests
+	strain      *fair.Strain
 	pace        *fair.Pace
 	sessions    bool // the HSM has some to share
 	audit       *fair.Audit
@@ -46,6 +46,9 @@ type LimitsConfig struct {
 	Audit       *fair.Audit
 	// Sessions is how many calls the HSM takes at a time, 0 for any number.
 	Sessions int
+	// Processors is how many the node has, 0 for GOMAXPROCS.
+	Processors int
+	Machine    fair.Machine
 }
 
 const (
@@ -66,9 +69,10 @@ const (
 // NewLimits makes the limits of a node.
 func NewLimits(cfg LimitsConfig) *Limits {
 	memory := cmp.Or(cfg.Memory, math.MaxInt64)
+	strain := &fair.Strain{Machine: cfg.Machine}
 	l := &Limits{
 		memoryShort: cfg.MemoryShort, audit: cmp.Or(cfg.Audit, fair.NewAudit(0)),
-		pace: fair.NewPace(), sessions: cfg.Sessions > 0,
+		strain: strain, pace: fair.NewPace(strain), sessions: cfg.Sessions > 0,
 		bodies:    fair.NewBytes(min(maxBodies, memory/16)),
 		responses: fair.NewBytes(min(maxResponses, memory/16)),
 		anonymous: fair.NewBytes(min(maxResponses, memory/16) / 4),
@@ -87,7 +91,7 @@ func NewLimits(cfg LimitsConfig) *Limits {
 	if l.memoryShort == nil {
 		l.memoryShort = func() bool { return false }
 	}
-	processors := runtime.GOMAXPROCS(0)
+	processors := cmp.Or(cfg.Processors, runtime.GOMAXPROCS(0))
 	if l.sessions { // a generation keeps its session for seconds
 		processors = min(processors, cfg.Sessions)
 	}
@@ -216,7 +220,7 @@ type turn struct {
 // Done implements work.Turn.
 func (t *turn) Done() {
 	if !t.limits.alone(time.Now()) {
-		t.Rest(t.limits.rests.After(t.Took()))
+		t.Rest(t.limits.strain.Rest(t.Took()))
 	}
 	t.limits.worked.WithLabelValues(t.tenant).Add(t.Turn.Done().Seconds())
 }
