@@ -86,6 +86,10 @@ func TestStorm(t *testing.T) {
 			1-2 CreateAlias s in:item=a -> ok
 			3-4 DeleteAlias s in:gone=a -> ok
 			5-6 walk s in:walk=1 -> ok out:items=a`, "after it was removed"},
+		{"a tag that came after its removal", `
+			1-? TagResource s in:item=a
+			3-4 UntagResource s in:gone=a -> ok
+			5-6 walk s in:walk=1 -> ok out:items=a`, ""},
 		{"before it was made", `
 			1-2 walk s in:walk=1 -> ok out:items=a
 			3-4 CreateAlias s in:item=a -> ok`, "before it was made"},

@@ -89,6 +89,7 @@ type standing struct {
 	role, rolePolicy string
 	deletedRoles     []string        // unique ids, which no later role has
 	keys             map[string]bool // access key id -> active
+	untold           int             // how many more access keys there can be, of which no client was told
 }
 
 const anyID = "?"
@@ -116,9 +117,10 @@ func (s standing) change(op *history.Op) (next standing, ok bool) {
 		}
 		switch key := op.In["accessKeyId"]; op.Kind {
 		case "CreateAccessKey":
-			s.keys[cmp.Or(op.Out["accessKeyId"], anyID)] = true
-			if op.In["attempts"] > "1" { // a retry creates another key, since no client got the secret of the first
-				s.keys[anyID] = true
+			if op.Outcome == history.OK {
+				s.keys[op.Out["accessKeyId"]] = true
+			} else {
+				s.untold += attempts(op)
 			}
 		case "UpdateAccessKey":
 			s.keys[key] = op.In["status"] == "Active"
@@ -131,15 +133,26 @@ func (s standing) change(op *history.Op) (next standing, ok bool) {
 	return s, true
 }
 
-// lists reports whether ListAccessKeys may show these keys, one of which no client may have been told.
-func (s standing) lists(keys string) bool {
-	if !s.keys[anyID] {
-		return keys == s.listed()
+func attempts(op *history.Op) int {
+	n, _ := strconv.Atoi(op.In["attempts"]) // none in a written history
+	return max(n, 1)
+}
+
+// earlierAttempts returns those of a CreateAccessKey that succeeded in the end, as one operation; nil if there were none. Each may have
+// created a key of its own, since no client got its secret.
+func earlierAttempts(op *history.Op) *history.Op {
+	if op.Kind != "CreateAccessKey" || op.Outcome != history.OK || attempts(op) == 1 {
+		return nil
 	}
+	earlier := *op
+	earlier.Outcome, earlier.Out, earlier.In = history.Unknown, nil, map[string]string{"attempts": strconv.Itoa(attempts(op) - 1)}
+	return &earlier
+}
+
+// lists reports whether ListAccessKeys may show these keys, some of which no client may have been told.
+func (s standing) lists(keys string) bool {
 	shown := slices.DeleteFunc(words(keys), func(k string) bool { id, _, _ := strings.Cut(k, "="); _, known := s.keys[id]; return !known })
-	s.keys = maps.Clone(s.keys)
-	delete(s.keys, anyID)
-	return len(words(keys)) <= len(shown)+1 && strings.Join(shown, ",") == s.listed()
+	return len(words(keys)) <= len(shown)+s.untold && strings.Join(shown, ",") == s.listed()
 }
 
 // listed returns the keys as ListAccessKeys shows them.
@@ -202,7 +215,7 @@ func (s standing) fits(op *history.Op) bool {
 	case "CreateUser":
 		return is("EntityAlreadyExists", s.user != "")
 	case "CreateAccessKey":
-		return is("LimitExceeded", s.keys[anyID])
+		return is("LimitExceeded", s.untold > 0)
 	case "DeleteAccessKey":
 		_, there := s.keys[op.In["accessKeyId"]]
 		return is(noEntity, !there)
@@ -224,6 +237,10 @@ func (f *finding) person(name, home string, part []history.Op) {
 	var seen []*history.Op
 	for i := range part {
 		op := &part[i]
+		if earlier := earlierAttempts(op); earlier != nil {
+			between, _ := l.states[len(l.states)-1].change(earlier)
+			l.states, l.changes = append(l.states, between), append(l.changes, earlier)
+		}
 		next, changes := l.states[len(l.states)-1].change(op)
 		if !changes || op.Outcome == history.Refused {
 			if op.Outcome != history.Unknown {

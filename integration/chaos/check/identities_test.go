@@ -84,6 +84,12 @@ func TestIdentities(t *testing.T) {
 			22-23 DeleteAccessKey ann in:home=h in:accessKeyId=A -> ok @f
 			24-25 ListAccessKeys ann -> ok out:keys=B=Active,C=Active @f
 			26-27 CreateAccessKey ann in:home=h -> LimitExceeded @f`, ""},
+		{"access keys of two attempts without an answer", deleted + `
+			22-? CreateAccessKey ann in:home=h in:attempts=2 -> unknown @f
+			24-25 ListAccessKeys ann -> ok out:keys=B=Active,C=Active @g`, ""},
+		{"between two attempts", deleted + `
+			22-30 CreateAccessKey ann in:home=h in:attempts=2 -> ok out:accessKeyId=C @f
+			24-25 ListAccessKeys ann -> ok out:keys=B=Active @g`, ""},
 		{"two access keys that nobody was told", made + `
 			20-? CreateAccessKey ann in:home=h -> unknown @f
 			24-25 ListAccessKeys ann -> ok out:keys=A=Active,B=Active,C=Active @g`, "fits no state"},

@@ -28,9 +28,9 @@ func Regions(ops []history.Op) []Anomaly {
 		return []string{op.Key}
 	})
 	f.lateEncryption(parts, marks(mine, RegionAlone))
-	for key, part := range parts {
+	for key := range parts {
 		for _, r := range restores {
-			parts[key] = append(part, history.Op{Workload: RegionsName, Client: len(mine), Region: r.Region, Kind: takenBack, Key: key, Outcome: history.Unknown, Call: r.Return, Return: math.MaxInt64})
+			parts[key] = append(parts[key], history.Op{Workload: RegionsName, Client: len(mine), Region: r.Region, Kind: takenBack, Key: key, Outcome: history.Unknown, Call: r.Return, Return: math.MaxInt64})
 		}
 	}
 	linearizable(f, parts, func(string, []history.Op) machine[claim] { return machine[claim]{claim{}, stepPrimary} })

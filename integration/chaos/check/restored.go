@@ -41,7 +41,8 @@ func withoutLost(ops, restores []history.Op) []history.Op {
 			}
 		}
 		ops = slices.DeleteFunc(ops, func(op history.Op) bool {
-			return op.Key != "" && op.Region == r.Region && op.Return > r.Return && !kept[place{op.Key, op.Region}]
+			earlier := op.Outcome == history.Unknown && op.Call < r.Return // other regions may have learned of it
+			return op.Key != "" && op.Region == r.Region && op.Return > r.Return && !earlier && !kept[place{op.Key, op.Region}]
 		})
 	}
 	return ops

@@ -30,6 +30,16 @@ func TestRestoredRegion(t *testing.T) {
 			17-18 DescribeKey j -> ok out:type=REPLICA out:state=Enabled @b
 			41-42 Decrypt j -> AccessDeniedException @a
 			90-91 DescribeKey j in:final=1 -> NotFoundException @a`, ""},
+		{"it gave the primary of such a key away, without an answer", restored + `
+			11-12 CreateKey j -> ok @a
+			13-14 DescribeKey j -> ok out:type=REPLICA out:state=Enabled @b
+			15-? UpdatePrimaryRegion j in:to=b -> unknown @a
+			41-42 DescribeKey j -> ok out:type=PRIMARY @b`, ""},
+		{"another region is restored later", made + restored + `
+			15-16 UpdatePrimaryRegion k in:to=b -> ok @a
+			41-42 DescribeKey k -> ok out:type=PRIMARY @a
+			50-60 RegionRestored - -> ok @c
+			70-80 RegionAlone - -> ok @c`, ""},
 		{"a key made before is gone", made + restored + `
 			41-42 Decrypt k in:plaintext=p -> AccessDeniedException @a`, "is refused"},
 		{"a key made afterwards is gone", restored + `

@@ -77,6 +77,8 @@ func (f *finding) walk(set string, walk *history.Op, elements map[string]element
 			// Added outside of the recorded history: by the set-up or by another workload.
 		case e.add.Call > walk.Return:
 			f.add([]history.Op{*e.add, *walk}, "%s: a walk shows %s before it was made", set, item)
+		case e.add.Outcome == history.Unknown && e.remove != nil && e.remove.Kind == "UntagResource":
+			// That succeeds without the tag, which may have come later.
 		case e.remove != nil && e.remove.Outcome == history.OK && e.remove.Return < walk.Call:
 			f.add([]history.Op{*e.remove, *walk}, "%s: a walk shows %s after it was removed", set, item)
 		}
