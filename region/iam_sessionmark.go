@@ -136,7 +136,10 @@ func (u *unmarkedTokens) note(domain string, token [sha256.Size]byte, err error)
 		return
 	}
 	if len(u.known) >= maxUnmarked {
-		clear(u.known)
+		for other := range u.known { // any one
+			delete(u.known, other)
+			break
+		}
 	}
 	u.known[token] = err == nil
 }

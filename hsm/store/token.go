@@ -240,7 +240,10 @@ func (t *token) find(s pkcs11.SessionHandle, id []byte) (pkcs11.ObjectHandle, er
 		return 0, doubtful{&Error{Cause: KeyMissing}}
 	}
 	if len(t.keys) >= maxHandles {
-		clear(t.keys)
+		for other := range t.keys { // any one
+			delete(t.keys, other)
+			break
+		}
 	}
 	t.keys[string(id)] = found[0]
 	return found[0], nil

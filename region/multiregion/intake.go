@@ -60,7 +60,10 @@ func (p *peer) tookIn(what string, err error, every time.Duration) {
 	s.cause, s.wait = err, min(max(2*s.wait, every), rarely*every)
 	s.until = time.Now().Add(s.wait)
 	if len(p.intake) >= maxPostponed {
-		clear(p.intake)
+		for other := range p.intake { // any one
+			delete(p.intake, other)
+			break
+		}
 	}
 	p.intake[what] = s
 }
