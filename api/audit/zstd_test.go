@@ -2,6 +2,8 @@ package audit
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -10,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestZstdSegments: a log with plain, gzip and zstd segments verifies and is searched as one, the zstd
@@ -43,6 +46,7 @@ func TestZstdSegments(t *testing.T) {
 	if all, _, _, err := After(t.Context(), r.dir, Position{}, Filter{}, 1<<30); err != nil || len(all) != 900 {
 		t.Errorf("After = %d records, %v; want 900", len(all), err)
 	}
+	searchWaitsForFrames(t, r.dir)
 	if _, err := exec.LookPath("zstd"); err != nil {
 		t.Log("the zstd program is not installed; .ci/tools installs it")
 	} else if text, err := exec.CommandContext(t.Context(), "zstd", "-dc", r.files(zstdSuffix)[0]).Output(); err != nil || !bytes.Equal(text, plain) {
@@ -54,6 +58,20 @@ func TestZstdSegments(t *testing.T) {
 	eventually(t, "retention", func() bool { return len(r.files(zstdSuffix))+len(r.files(packedSuffix)) == 0 })
 	if gaps, err := Gaps(r.dir); err != nil || len(gaps) != 1 || gaps[0].Reason != GapExpired || !gaps[0].From.IsZero() {
 		t.Errorf("Gaps = %v, %v; want the beginning", gaps, err)
+	}
+}
+
+// searchWaitsForFrames: while the most frames are unpacked, a search waits until its deadline.
+func searchWaitsForFrames(t *testing.T, dir string) {
+	t.Helper()
+	for range cap(frameSlots) {
+		frameSlots <- struct{}{}
+		defer func() { <-frameSlots }()
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if page, err := Search(ctx, dir, Filter{Key: testKeyARN, Limit: 1000}); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Search without room for a frame = %d records, %v; want its deadline", len(page.Entries), err)
 	}
 }
 
