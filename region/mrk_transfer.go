@@ -29,7 +29,7 @@ const maxTransfers = 4
 func inParallel(n int, f func(i int)) {
 	var work sync.WaitGroup
 	var next atomic.Int64
-	for range min(n, runtime.GOMAXPROCS(0), maxTransfers) {
+	for range min(n, runtime.GOMAXPROCS(0), runtime.NumCPU(), maxTransfers) {
 		work.Go(func() {
 			for i := next.Add(1) - 1; i < int64(n); i = next.Add(1) - 1 {
 				f(int(i))

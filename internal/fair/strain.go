@@ -31,7 +31,7 @@ type Strain struct {
 	// These are of the last call of Saturated.
 	asked  time.Time
 	worked time.Duration
-	late   bool // a probe since
+	late   time.Duration // what the late probes since have waited
 }
 
 const (
@@ -44,6 +44,9 @@ const (
 	maxRest = 2 * time.Second
 	// probeFor is how long probes go on after a question.
 	probeFor = maxRest + 10*time.Second
+	// saturation is the share of the time that probes wait, times that of the processors which the process
+	// uses. Rests settle well below it, so that one account's expensive work gets no other slowed.
+	saturation = 1.0 / 12
 	// The machine is crowded from some five late probes in a row on, and for a while afterwards.
 	crowdedFactor, crowdedFor = 3 * minFactor, time.Minute
 )
@@ -60,8 +63,8 @@ func (s *Strain) Rest(worked time.Duration) time.Duration {
 	return min(time.Duration(float64(worked)*s.factor), maxRest)
 }
 
-// Saturated reports whether work has waited since the last call, and the process has used more than half
-// of its processors. Below that, the cause is more likely the machine than a tenant.
+// Saturated reports whether work has waited for long since the last call. The less the process has computed,
+// the longer it must have: the cause is then more likely the machine than a tenant.
 func (s *Strain) Saturated() bool {
 	if s.Worked == nil {
 		return false
@@ -70,8 +73,9 @@ func (s *Strain) Saturated() bool {
 	defer s.mu.Unlock()
 	s.watch()
 	now, worked := time.Now(), s.Worked()
-	saturated := s.late && worked-s.worked > now.Sub(s.asked)/2
-	s.asked, s.worked, s.late = now, worked, false
+	took := now.Sub(s.asked).Seconds()
+	saturated := s.late.Seconds()*(worked-s.worked).Seconds() > saturation*took*took
+	s.asked, s.worked, s.late = now, worked, 0
 	return saturated
 }
 
@@ -91,31 +95,32 @@ func (s *Strain) probe() {
 	}
 	time.AfterFunc(probeEvery, func() {
 		yield()
-		now := time.Now()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if now.Sub(due) > onTime {
-			s.late, s.factor = true, min(max(s.factor, minFactor)*lengthen, maxFactor)
-		} else {
-			s.factor *= shorten
+		again, was, is := s.probed(time.Since(due))
+		if is != was && s.Crowded != nil {
+			s.Crowded(is) // without the lock: it may wait for the collector
 		}
-		if s.probing = now.Before(s.until); s.probing {
+		if again {
 			s.probe()
 		}
-		s.tell(now)
 	})
 }
 
-// tell calls Crowded if the answer has changed.
-func (s *Strain) tell(now time.Time) {
-	was := !s.crowdedAt.IsZero()
+// probed counts a probe. It reports whether another follows, and whether the machine was and is crowded.
+func (s *Strain) probed(waited time.Duration) (again, was, is bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if waited > onTime {
+		s.late, s.factor = s.late+waited, min(max(s.factor, minFactor)*lengthen, maxFactor)
+	} else {
+		s.factor *= shorten
+	}
+	now := time.Now()
+	s.probing, was = now.Before(s.until), !s.crowdedAt.IsZero()
 	switch {
 	case s.probing && s.factor > crowdedFactor:
 		s.crowdedAt = now
 	case !s.probing || now.Sub(s.crowdedAt) > crowdedFor:
 		s.crowdedAt = time.Time{}
 	}
-	if is := !s.crowdedAt.IsZero(); is != was && s.Crowded != nil {
-		s.Crowded(is)
-	}
+	return s.probing, was, !s.crowdedAt.IsZero()
 }

@@ -22,7 +22,12 @@ func TestCrowded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var late atomic.Bool
 		var told []bool
-		s := &Strain{Machine: Machine{Yield: lateIf(&late), Crowded: func(is bool) { told = append(told, is) }}}
+		s := &Strain{Machine: Machine{Yield: lateIf(&late)}}
+		s.Crowded = func(is bool) {
+			s.mu.Lock() // which must be free
+			defer s.mu.Unlock()
+			told = append(told, is)
+		}
 		for _, step := range []struct {
 			name        string
 			late, asked bool
@@ -56,20 +61,27 @@ func TestCrowded(t *testing.T) {
 func TestPaceFollowsStrain(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		late    bool
+		every   int64         // how often a probe is late
 		percent time.Duration // of the processors
 		slowed  bool
 	}{
-		{"a flood", true, 60, true},
-		{"a busy node that keeps up", false, 90, false},
-		{"another process takes the machine", true, 40, false},
+		{"a flood", 1, 60, true},
+		{"a flood on a third of the machine", 1, 33, true},
+		{"a busy node that keeps up", 1000, 90, false},
+		{"beside expensive work that rests", 20, 90, false},
+		{"another process takes the machine", 1, 10, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var late, slowed atomic.Bool
-			late.Store(c.late)
+			var slowed atomic.Bool
+			var probes atomic.Int64
 			start := time.Now()
 			p := NewPace(&Strain{Machine: Machine{
-				Yield: lateIf(&late), Worked: func() time.Duration { return time.Since(start) * c.percent / 100 },
+				Yield: func() {
+					if probes.Add(1)%c.every == 0 {
+						time.Sleep(2 * onTime)
+					}
+				},
+				Worked: func() time.Duration { return time.Since(start) * c.percent / 100 },
 			}})
 			var all sync.WaitGroup
 			clients(&all, 8, time.Second, func() {

@@ -17,38 +17,16 @@ const spareThreads = 6
 
 // processors are those of the process, which all its nodes share.
 type processors struct {
-	count   int
-	threads func(int) // sets GOMAXPROCS, 0 for the default; nil if it must stay
+	count int // without spare threads
 
 	mu      sync.Mutex
 	crowded int // nodes
+	spared  bool
 }
 
-var ownProcessors = sync.OnceValue(func() *processors { return findProcessors(runtime.GOMAXPROCS(0), runtime.NumCPU()) })
+var ownProcessors = sync.OnceValue(func() *processors { return &processors{count: runtime.GOMAXPROCS(0)} })
 
-// findProcessors keeps a count that the operator or a cgroup's quota has chosen. More threads would use up a
-// quota early, and then all would wait.
-func findProcessors(count, ofMachine int) *processors {
-	if os.Getenv("GOMAXPROCS") != "" || count < ofMachine {
-		return &processors{count: count}
-	}
-	return &processors{count: count, threads: setThreads}
-}
-
-func setThreads(n int) {
-	if n == 0 {
-		runtime.SetDefaultGOMAXPROCS()
-	} else {
-		runtime.GOMAXPROCS(n)
-	}
-}
-
-func (p *processors) machine() fair.Machine {
-	if p.threads == nil {
-		return fair.Machine{Worked: p.worked}
-	}
-	return fair.Machine{Worked: p.worked, Crowded: p.spare}
-}
+func (p *processors) machine() fair.Machine { return fair.Machine{Worked: p.worked, Crowded: p.spare} }
 
 func (p *processors) worked() time.Duration {
 	var used syscall.Rusage
@@ -56,15 +34,19 @@ func (p *processors) worked() time.Duration {
 	return time.Duration(used.Utime.Nano()+used.Stime.Nano()) / time.Duration(p.count)
 }
 
-// spare keeps the spare threads while any node is crowded.
+// spare keeps the spare threads while any node is crowded. A number that the operator or a cgroup's quota
+// has chosen stays: more threads would use up a quota early, and then all would wait.
 func (p *processors) spare(crowded bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if crowded {
-		if p.crowded++; p.crowded == 1 {
-			p.threads(p.count + spareThreads)
+		p.crowded++
+		if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) == runtime.NumCPU() {
+			runtime.GOMAXPROCS(runtime.NumCPU() + spareThreads)
+			p.spared = true
 		}
-	} else if p.crowded--; p.crowded == 0 {
-		p.threads(0)
+	} else if p.crowded--; p.crowded == 0 && p.spared {
+		runtime.SetDefaultGOMAXPROCS()
+		p.spared = false
 	}
 }

@@ -1,34 +1,34 @@
 package node
 
 import (
-	"slices"
+	"runtime"
 	"testing"
 )
 
 func TestSpareThreads(t *testing.T) {
-	var set []int
-	p := &processors{count: 2, threads: func(n int) { set = append(set, n) }}
-	for _, crowded := range []bool{true, true, false} {
-		p.spare(crowded)
-	}
-	if want := []int{2 + spareThreads}; !slices.Equal(set, want) {
-		t.Errorf("while one of two nodes is still crowded, the threads were set to %v, want %v", set, want)
-	}
-	if p.spare(false); !slices.Equal(set[1:], []int{0}) {
-		t.Errorf("afterwards they were set to %v, want the default", set[1:])
-	}
-}
-
-func TestChosenThreadsStay(t *testing.T) {
-	t.Setenv("GOMAXPROCS", "")
-	if findProcessors(2, 2).machine().Crowded == nil {
-		t.Error("a node with the whole machine has no spare threads, want some")
-	}
-	if findProcessors(2, 64).machine().Crowded != nil {
-		t.Error("a node with a quota has spare threads, want none")
-	}
-	t.Setenv("GOMAXPROCS", "2")
-	if findProcessors(2, 2).machine().Crowded != nil {
-		t.Error("a node with GOMAXPROCS has spare threads, want none")
+	ownProcessors().mu.Lock() // no node of another test interferes
+	defer ownProcessors().mu.Unlock()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	runtime.SetDefaultGOMAXPROCS()
+	usual, all := runtime.GOMAXPROCS(0), runtime.NumCPU()
+	for _, c := range []struct {
+		name, variable        string
+		before, during, after int
+	}{
+		{"the whole machine", "", all, all + spareThreads, usual},
+		{"the operator's number", "2", all, all, all},
+		{"another number, as of a quota", "", all + 1, all + 1, all + 1},
+	} {
+		t.Setenv("GOMAXPROCS", c.variable)
+		runtime.GOMAXPROCS(c.before)
+		p := new(processors)
+		for _, crowded := range []bool{true, true, false} { // one of two nodes stays crowded
+			p.spare(crowded)
+		}
+		during := runtime.GOMAXPROCS(0)
+		p.spare(false)
+		if after := runtime.GOMAXPROCS(0); during != c.during || after != c.after {
+			t.Errorf("%s: %d threads and then %d, want %d and %d", c.name, during, after, c.during, c.after)
+		}
 	}
 }
