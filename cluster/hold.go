@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"hash/maphash"
 	"slices"
 	"sync"
 	"time"
@@ -29,9 +28,6 @@ type HoldID [16]byte
 // enough that a holder that died does little harm.
 const maxHold = 5 * time.Second
 
-// gateStripes is the number of locks that keys are spread over; two keys of one stripe only wait for each other.
-const gateStripes = 256
-
 // exclusive is the weight of a holder: higher than the number of possible sharers.
 const exclusive = 1 << 30
 
@@ -40,25 +36,27 @@ const exclusive = 1 << 30
 // is fair: an exclusive request waits for the current sharers, and later sharers wait for it. Only the leader's gates
 // are used.
 type gates struct {
-	seed    maphash.Seed
-	stripes [gateStripes]*semaphore.Weighted
+	// Each key has a lock of its own while it is in use, so that no account's hold keeps another account waiting.
+	using sync.Mutex
+	locks map[string]*keyLock
 
 	mu    sync.Mutex
 	holds map[HoldID]*hold
 }
 
+type keyLock struct {
+	*semaphore.Weighted
+	users int // who have it or wait for it
+}
+
 // hold is one that is granted.
 type hold struct {
-	at     []int // the stripes that it has
+	keys   []string
 	expiry *time.Timer
 }
 
 func newGates() *gates {
-	g := &gates{seed: maphash.MakeSeed(), holds: map[HoldID]*hold{}}
-	for i := range g.stripes {
-		g.stripes[i] = semaphore.NewWeighted(exclusive)
-	}
-	return g
+	return &gates{locks: map[string]*keyLock{}, holds: map[HoldID]*hold{}}
 }
 
 // Hold keeps the other proposals about some keys waiting at the leader, for a write that has been refused twice: the
@@ -143,22 +141,22 @@ func (g *gates) share(ctx context.Context, gate Gate) (release func(), err error
 	if len(gate.Keys) == 0 || gate.Hold != (HoldID{}) && g.held(gate.Hold, gate.Keys) {
 		return func() {}, nil
 	}
-	at := g.stripesOf(gate.Keys)
-	if err := g.take(ctx, 1, at); err != nil {
+	keys := inOrder(gate.Keys)
+	if err := g.take(ctx, 1, keys); err != nil {
 		return nil, err
 	}
-	return func() { g.give(1, at) }, nil
+	return func() { g.give(1, keys) }, nil
 }
 
 func (g *gates) hold(ctx context.Context, id HoldID, keys []string) error {
-	h := &hold{at: g.stripesOf(keys)}
-	if err := g.take(ctx, exclusive, h.at); err != nil {
+	h := &hold{keys: inOrder(keys)}
+	if err := g.take(ctx, exclusive, h.keys); err != nil {
 		return err
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.holds[id] != nil {
-		g.give(exclusive, h.at)
+		g.give(exclusive, h.keys)
 		return fmt.Errorf("%w (the lock exists)", ErrCanceled)
 	}
 	g.holds[id] = h
@@ -173,7 +171,7 @@ func (g *gates) release(id HoldID) {
 	g.mu.Unlock()
 	if h != nil {
 		h.expiry.Stop()
-		g.give(exclusive, h.at)
+		g.give(exclusive, h.keys)
 	}
 }
 
@@ -185,36 +183,45 @@ func (g *gates) held(id HoldID, keys []string) bool {
 	if h == nil {
 		return false
 	}
-	for _, s := range g.stripesOf(keys) {
-		if !slices.Contains(h.at, s) {
+	for _, key := range keys {
+		if !slices.Contains(h.keys, key) {
 			return false
 		}
 	}
 	return true
 }
 
-// stripesOf returns the locks of some keys in the order in which all callers take them, so that there are no deadlocks.
-func (g *gates) stripesOf(keys []string) []int {
-	at := make([]int, 0, len(keys))
-	for _, k := range keys {
-		at = append(at, int(maphash.String(g.seed, k)%gateStripes))
-	}
-	slices.Sort(at)
-	return slices.Compact(at)
-}
+// inOrder returns keys in the order in which all callers take them, so that there are no deadlocks.
+func inOrder(keys []string) []string { return slices.Compact(slices.Sorted(slices.Values(keys))) }
 
-func (g *gates) take(ctx context.Context, weight int64, at []int) error {
-	for i, s := range at {
-		if err := g.stripes[s].Acquire(ctx, weight); err != nil {
-			g.give(weight, at[:i])
+func (g *gates) take(ctx context.Context, weight int64, keys []string) error {
+	for i, key := range keys {
+		if err := g.use(key, 1).Acquire(ctx, weight); err != nil {
+			g.use(key, -1)
+			g.give(weight, keys[:i])
 			return err
 		}
 	}
 	return nil
 }
 
-func (g *gates) give(weight int64, at []int) {
-	for _, s := range at {
-		g.stripes[s].Release(weight)
+func (g *gates) give(weight int64, keys []string) {
+	for _, key := range keys {
+		g.use(key, -1).Release(weight)
 	}
+}
+
+// use returns the lock of a key, and adds to its users. One without any is forgotten.
+func (g *gates) use(key string, users int) *keyLock {
+	g.using.Lock()
+	defer g.using.Unlock()
+	l := g.locks[key]
+	if l == nil {
+		l = &keyLock{Weighted: semaphore.NewWeighted(exclusive)}
+		g.locks[key] = l
+	}
+	if l.users += users; l.users == 0 {
+		delete(g.locks, key)
+	}
+	return l
 }

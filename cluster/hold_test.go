@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -13,9 +14,6 @@ import (
 func TestHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGates()
-		for len(g.stripesOf([]string{"k", "l", "x", "y"})) < 4 {
-			g = newGates() // two of them had drawn one lock
-		}
 		share := func(gate Gate) func() {
 			t.Helper()
 			release, err := g.share(t.Context(), gate)
@@ -153,9 +151,6 @@ func TestHoldReachesEveryNode(t *testing.T) {
 func TestRefusedHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, all := newGates(), []string{"k", "l", "x", "y"}
-		for len(g.stripesOf(all)) < 4 {
-			g = newGates() // two of them had drawn one lock
-		}
 		for i, held := range all {
 			one, others := HoldID{1}, slices.Delete(slices.Clone(all), i, i+1)
 			if err := g.hold(seconds(t, 1), one, []string{held}); err != nil {
@@ -172,6 +167,26 @@ func TestRefusedHold(t *testing.T) {
 			}
 			g.release(HoldID{3})
 			g.release(one)
+		}
+		if len(g.locks) > 0 {
+			t.Errorf("%d locks are left, want none", len(g.locks))
+		}
+	})
+}
+
+// However many keys one account holds, another's are free.
+func TestHoldsLeaveOtherKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, keys := newGates(), make([]string, 10_000)
+		for i := range keys {
+			keys[i] = strconv.Itoa(i)
+		}
+		if err := g.hold(t.Context(), HoldID{1}, keys); err != nil {
+			t.Fatal(err)
+		}
+		defer g.release(HoldID{1})
+		if _, err := g.share(seconds(t, 1), Gate{Keys: []string{"other"}}); err != nil {
+			t.Errorf("a proposal about another key = %v, want no wait", err)
 		}
 	})
 }
