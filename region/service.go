@@ -234,10 +234,11 @@ func (s *Service) Propose(ctx context.Context, c *Call, body fsm.Body, out any) 
 	}
 	if len(c.Gate.Keys) == 0 { // whoever holds a key must not wait behind those who wait for it
 		entry, _ := fsm.Encode(cmd) // ProposeOn reports the error
-		if err := s.changes.Enter(ctx, c.Caller.Account, len(entry)); err != nil {
+		turn, err := s.changes.Enter(ctx, c.Caller.Account, len(entry))
+		if err != nil {
 			return fsm.Result{}, fault.Unavailable(fmt.Errorf("waiting for a turn at the log: %w", err))
 		}
-		defer s.changes.Leave()
+		defer turn.Done()
 	}
 	res, err := s.cfg.Cluster.ProposeOn(ctx, gate, cmd)
 	if err != nil {

@@ -131,6 +131,7 @@ func loudNoises(n *neighbours) []noise {
 		{"large changes", 16, root.each(func(round int) awsRequest {
 			return kmsRequest("PutKeyPolicy", `{"KeyId":%q,"Policy":%q}`, changed, keyPolicy(round))
 		})},
+		{"changes of a held key", 200, root.always(kmsRequest("UpdateKeyDescription", `{"KeyId":%q,"Description":"loud"}`, changed))},
 		{"RSA key pairs", 16, root.always(pair)},
 		{"RSA key pairs, abandoned", 16, func(ctx context.Context, p *process, _ int) string {
 			ctx, leave := context.WithTimeout(ctx, 500*time.Millisecond)

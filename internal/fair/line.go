@@ -23,7 +23,9 @@ func TenantOf(ctx context.Context) string {
 type Line struct{ head *Queue }
 
 // NewLine makes a line in which nobody waits.
-func NewLine() Line { return Line{NewQueue(1, func() bool { return false })} }
+func NewLine() Line { return Line{NewQueue(1, never)} }
+
+func never() bool { return false }
 
 // Take sends to the semaphore places, or returns the error of ctx. Only the head of the line waits
 // at the channel, which would serve all in the order of their arrival.
@@ -51,15 +53,16 @@ func (l Line) Waiting() int { return l.head.Waiting() }
 
 // Log shares the replicated log among accounts. It is safe for concurrent use.
 type Log struct {
-	places       chan struct{}
-	entry, large Line
-	bytes        bucket // belongs to the head of large
+	places *Queue
+	large  Line
+	bytes  bucket // belongs to the head of large
 }
 
 const (
-	// logPlaces is how many entries are under way: two of Raft's batches, so that the next one is
-	// full when the first is written, and a newcomer waits for no more.
-	logPlaces = 128
+	// logPlaces is how many entries are under way. One account gets two of Raft's batches, so that the
+	// next one is full when the first is written, and a newcomer waits for no more. It never gets all,
+	// since its entries may wait for seconds for a key that it holds.
+	logPlaces = 160
 	// smallEntry is how many bytes of an entry are free. The rest counts for logBurst and logRate.
 	smallEntry        = 8 << 10
 	logBurst, logRate = 32 << 20, 4 << 20
@@ -67,24 +70,24 @@ const (
 
 // NewLog makes the shares of an idle log.
 func NewLog() *Log {
-	return &Log{places: make(chan struct{}, logPlaces), entry: NewLine(), large: NewLine()}
+	places := NewQueue(1, never)
+	places.workers, places.shared = logPlaces, true
+	return &Log{places: places, large: NewLine()}
 }
 
-// Enter waits until an account may append an entry, or returns the error of ctx. Leave must follow.
-func (l *Log) Enter(ctx context.Context, account string, bytes int) error {
+// Enter waits until an account may append an entry, or returns the error of ctx. The turn lasts
+// while the entry is under way.
+func (l *Log) Enter(ctx context.Context, account string, bytes int) (*Turn, error) {
 	if bytes > smallEntry {
 		if err := l.pay(ctx, account, bytes-smallEntry); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return l.entry.Take(ctx, account, l.places)
+	return l.places.Wait(ctx, account, false)
 }
 
-// Leave says that an entry is no longer under way.
-func (l *Log) Leave() { <-l.places }
-
 // Waiting is about how many entries wait.
-func (l *Log) Waiting() int { return l.entry.Waiting() + l.large.Waiting() }
+func (l *Log) Waiting() int { return l.places.Waiting() + l.large.Waiting() }
 
 // pay keeps its turn until the bytes are earned, so accounts that get equal time get equal bytes.
 func (l *Log) pay(ctx context.Context, account string, bytes int) error {

@@ -3,6 +3,7 @@ package fair
 import (
 	"context"
 	"errors"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -39,10 +40,12 @@ func TestLog(t *testing.T) {
 			l := NewLog()
 			write := func(account string, bytes int) (waited time.Duration) {
 				start := time.Now()
-				if err := l.Enter(t.Context(), account, bytes); err != nil {
+				turn, err := l.Enter(t.Context(), account, bytes)
+				if err != nil {
 					t.Error(err)
+					return 0
 				}
-				defer l.Leave()
+				defer turn.Done()
 				defer time.Sleep(commit)
 				return time.Since(start)
 			}
@@ -57,6 +60,23 @@ func TestLog(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Entries that do not end, as when they wait for a held key, leave room for further accounts.
+func TestLogKeepsPlaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := NewLog()
+		for i, want := range []int{128, 26, 5, 1} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			got := -1
+			for err := error(nil); err == nil; got++ {
+				_, err = l.Enter(ctx, strconv.Itoa(i), 1)
+			}
+			if cancel(); got != want {
+				t.Errorf("account %d gets %d places, want %d", i, got, want)
+			}
+		}
+	})
 }
 
 func TestLineDropsWhoHasLeft(t *testing.T) {

@@ -20,6 +20,8 @@ import (
 type Queue struct {
 	workers int
 	alone   func() bool
+	// shared keeps workers free for further accounts, by the rule of Factor.
+	shared bool
 
 	mu            sync.Mutex
 	flows         map[flowKey]*flow // with work that waits or runs
@@ -169,7 +171,7 @@ func (q *Queue) mayStart(f *flow) bool {
 	case f.waiting.Len() == 0, f.resting > 0:
 		return false
 	case q.running < q.workers:
-		return true
+		return !q.shared || f.running < Factor*(q.workers-q.running)
 	case f.long:
 		return q.long < q.workers && q.alone() // or a tenant's short work would starve its long work
 	}
