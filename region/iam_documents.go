@@ -36,6 +36,7 @@ func (s *Service) CheckKeyPolicy(c *Call, k *fsm.Key, bypass bool) error {
 	if err := c.Work.Prepare(policy.StoredCost(k.Policy)); err != nil {
 		return err
 	}
+	defer c.Work.Yield() // an HSM may be asked next
 	doc, err := policy.Parse(k.Policy, policy.KeyPolicy)
 	if err == nil {
 		k.PolicyPrincipals, err = s.Bindings(c.State, doc)

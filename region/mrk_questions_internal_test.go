@@ -30,13 +30,13 @@ func TestQuestionsTakeTurns(t *testing.T) {
 		for range 200 {
 			flood.Go(func() { _, _ = s.ask(t.Context(), "us-east-1", &Question{Account: "loud"}) })
 		}
-		if synctest.Wait(); others.asked.Load() != maxQuestions {
-			t.Errorf("an account has %d questions under way, want %d", others.asked.Load(), maxQuestions)
+		if synctest.Wait(); others.asked.Load() != 10 {
+			t.Errorf("an account has %d questions under way, want 10 of %d", others.asked.Load(), maxQuestions)
 		}
 		for _, c := range []struct {
 			account, region string
 			want            time.Duration
-		}{{"quiet", "us-east-1", 2 * time.Second}, {"loud", "eu-west-1", time.Second}} {
+		}{{"quiet", "us-east-1", time.Second}, {"loud", "eu-west-1", time.Second}} {
 			start := time.Now()
 			if _, err := s.ask(t.Context(), c.region, &Question{Account: c.account}); err != nil || time.Since(start) > c.want {
 				t.Errorf("ask(%s) of %s = %v after %v, want an answer within %v", c.region, c.account, err, time.Since(start), c.want)

@@ -135,12 +135,6 @@ type Verdict struct {
 // requests at a time, of which forwarded ones can take 48, and replication needs some.
 const maxQuestions = 12
 
-// questions are those for one region.
-type questions struct {
-	fair.Line
-	places chan struct{}
-}
-
 // ask puts a question when it is the account's turn. The errors are for the client.
 func (s *Service) ask(ctx context.Context, region string, q *Question) (*Verdict, error) {
 	if s.others == nil {
@@ -150,12 +144,12 @@ func (s *Service) ask(ctx context.Context, region string, q *Question) (*Verdict
 	if err != nil {
 		return nil, fault.Internal(err)
 	}
-	known, _ := s.asking.LoadOrStore(region, &questions{fair.NewLine(), make(chan struct{}, maxQuestions)})
-	line := known.(*questions)
-	if err := line.Take(ctx, q.Account, line.places); err != nil {
+	places, _ := s.asking.LoadOrStore(region, fair.NewPlaces(maxQuestions))
+	turn, err := places.(*fair.Queue).Wait(ctx, q.Account, false)
+	if err != nil {
 		return nil, unreachable(region, err)
 	}
-	defer func() { <-line.places }()
+	defer turn.Done()
 	b, err = s.others.Ask(ctx, region, b)
 	if err != nil {
 		return nil, unreachable(region, err)

@@ -81,7 +81,7 @@ type Service struct {
 	names   arn.Scope
 	keys    *hsm.Cache
 	changes *fair.Log
-	asking  sync.Map // region -> *questions
+	asking  sync.Map // region -> *fair.Queue
 	// others is the connection with other regions, nil if there is none.
 	others      OtherRegions
 	replicaWait time.Duration    // replicaTimeout; less where a test replicates to a stopped region
@@ -165,6 +165,20 @@ func (s *Service) View(ctx context.Context) (*fsm.State, error) {
 // proposed undisturbed. Its Call has the gate.
 func (s *Service) Hold(ctx context.Context, name string) (gate cluster.Gate, release func(), err error) {
 	return s.cfg.Cluster.Hold(ctx, name)
+}
+
+// HoldFor is Hold for the first target of a call. An account's holds of what is not its own first wait for
+// each other, so that the owner, who may want to revoke its rights, waits for one of them at most.
+func (s *Service) HoldFor(ctx context.Context, c *Call) (gate cluster.Gate, release func(), err error) {
+	t := &c.Targets[0]
+	if c.Caller == nil || t.Account == c.Caller.Account {
+		return s.Hold(ctx, t.ARN)
+	}
+	own := c.Caller.Account + " " + t.ARN // keys are taken in their order, and digits come before "arn:"
+	if t.Account == "" {                  // "*" is the same for all accounts
+		return s.Hold(ctx, own)
+	}
+	return s.cfg.Cluster.Hold(ctx, own, t.ARN)
 }
 
 // Forget drops from the HSM what a change has removed: a deleted key's material, and material that was deleted, has expired or was wrapped

@@ -25,8 +25,6 @@ type Line struct{ head *Queue }
 // NewLine makes a line in which nobody waits.
 func NewLine() Line { return Line{NewQueue(1, never)} }
 
-func never() bool { return false }
-
 // Take sends to the semaphore places, or returns the error of ctx. Only the head of the line waits
 // at the channel, which would serve all in the order of their arrival.
 func (l Line) Take(ctx context.Context, tenant string, places chan<- struct{}) error {
@@ -70,9 +68,7 @@ const (
 
 // NewLog makes the shares of an idle log.
 func NewLog() *Log {
-	places := NewQueue(1, never)
-	places.workers, places.shared = logPlaces, true
-	return &Log{places: places, large: NewLine()}
+	return &Log{places: NewPlaces(logPlaces), large: NewLine()}
 }
 
 // Enter waits until an account may append an entry, or returns the error of ctx. The turn lasts

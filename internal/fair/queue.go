@@ -20,8 +20,7 @@ import (
 type Queue struct {
 	workers int
 	alone   func() bool
-	// shared keeps workers free for further accounts, by the rule of Factor.
-	shared bool
+	shared  bool // see NewPlaces
 
 	mu            sync.Mutex
 	flows         map[flowKey]*flow // with work that waits or runs
@@ -55,6 +54,14 @@ type Turn struct {
 func NewQueue(processors int, alone func() bool) *Queue {
 	return &Queue{workers: max(1, processors-1), alone: alone, flows: map[flowKey]*flow{}}
 }
+
+// NewPlaces makes a queue for n turns at a time that no account gets all of, by the rule of Factor. It is for
+// turns that an account can make last.
+func NewPlaces(n int) *Queue {
+	return &Queue{workers: n, alone: never, shared: true, flows: map[flowKey]*flow{}}
+}
+
+func never() bool { return false }
 
 // Wait returns a turn, or the error of ctx. Long work takes seconds, short work milliseconds.
 func (q *Queue) Wait(ctx context.Context, account string, long bool) (*Turn, error) {

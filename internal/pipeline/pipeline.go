@@ -137,7 +137,7 @@ func (r *Request) retry(ctx context.Context) error {
 			return fault.Unavailable(fmt.Errorf("decided %d times, the last time undisturbed: %w", n, err))
 		}
 		if n == attempts-1 && len(r.Call.Targets) > 0 {
-			lock, release, err := r.p.cfg.Service.Hold(ctx, r.Call.Targets[0].ARN)
+			lock, release, err := r.p.cfg.Service.HoldFor(ctx, &r.Call)
 			if err != nil {
 				return fault.Unavailable(err)
 			}
