@@ -44,7 +44,7 @@ func TestTokensWaitTheirTurn(t *testing.T) {
 			l.same(d.over(), true)
 		}
 		s.ForgetDomain("d")
-		l.same(len(u.known), 1, len(u.turns)+len(u.failed)+len(s.purposeKeys.all)+len(s.tokenKeys.all), 0)
+		l.same(len(u.known), maxUnmarked, len(u.turns)+len(u.failed)+len(s.purposeKeys.all)+len(s.tokenKeys.all), 0)
 	})
 }
 

@@ -200,7 +200,7 @@ func TestListsAreBounded(t *testing.T) {
 	for i := range maxPostponed + 1 {
 		p.tookIn(fmt.Sprint(i), errPlanted, time.Hour)
 	}
-	is(t, "1", len(p.intake))
+	is(t, fmt.Sprint(maxPostponed), len(p.intake))
 	const fit = partBytes / 256
 	r := &request{Keys: make([]fsm.KeyRef, fit+1)}
 	r.show(newScaleLab(t, "eu-west-1", regionThere, 0).State())
