@@ -57,31 +57,16 @@ func (b *bench) fleetCost(ctx context.Context) error {
 func (b *bench) fleetRow(ctx context.Context, t *table, size fleetSize, ceiling *server, hsms []settings) error {
 	d := &duel{operation: size.String(), n: fleetConnections}
 	defer d.close()
-	var first *fleetRegion
+	// All are filled before any is warmed up: a node closes connections that are idle for two minutes.
+	var regions []*fleetRegion
 	for _, s := range hsms {
 		r, err := b.startFleet(ctx, size, s)
 		if err != nil {
 			return err
 		}
 		defer r.close()
-		side, err := r.side(ctx, d.n, r.members...)
-		if err != nil {
-			return err
-		}
-		side.server.name = "SoftHSM2"
-		if s.module == "" {
-			first, side.server.name = r, "embedded HSM"
-		}
-		if b.profile != "" {
-			side.profile, side.pprof = fmt.Sprintf("%s-%s", filepath.Base(r.dir), b.profile), r.members[0].pprof
-		}
-		d.sides = append(d.sides, side)
+		regions = append(regions, r)
 	}
-	floor, err := ceilingSide(ctx, ceiling, first.fleet, d.n)
-	if err != nil {
-		return err
-	}
-	d.sides = append(d.sides, floor)
 	if b.vault != "" && size.keys <= mediumFleet.keys && b.chosen("Vault") { // filling it takes long
 		v, err := b.startVault(ctx)
 		if err != nil {
@@ -94,6 +79,25 @@ func (b *bench) fleetRow(ctx context.Context, t *table, size fleetSize, ceiling 
 		}
 		d.sides = append(d.sides, side)
 	}
+	for _, r := range regions {
+		side, err := r.side(ctx, d.n, r.members...)
+		if err != nil {
+			return err
+		}
+		side.server.name = "SoftHSM2"
+		if r.module == "" {
+			side.server.name = "embedded HSM"
+		}
+		if b.profile != "" {
+			side.profile, side.pprof = fmt.Sprintf("%s-%s", filepath.Base(r.dir), b.profile), r.members[0].pprof
+		}
+		d.sides = append(d.sides, side)
+	}
+	floor, err := ceilingSide(ctx, ceiling, regions[0].fleet, d.n)
+	if err != nil {
+		return err
+	}
+	d.sides = append(d.sides, floor)
 	if err := d.fight(ctx, b); err != nil {
 		return err
 	}
