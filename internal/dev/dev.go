@@ -24,7 +24,6 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/clientenv"
 	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/shape"
 )
@@ -80,7 +79,7 @@ func (o *Options) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	log := terminal.NewLogger(cfg.Log)
+	log := node.NewLogger(cfg.Log)
 	exists, err := cluster.HasNode(filepath.Join(cfg.DataDir, "raft"))
 	if err != nil {
 		return err

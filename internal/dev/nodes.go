@@ -24,7 +24,6 @@ import (
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/internal/clientenv"
 	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/terminal"
 )
 
 // Several nodes of one region in one process. Each has its own data directory, embedded HSM, log, ports and certificate, and they
@@ -259,7 +258,7 @@ func (g *group) open(i int, bootstrap bool) error {
 	}
 	module := g.modules[i]
 	delete(g.modules, i) // from here on it belongs to the node
-	n, err := node.OpenWith(cfg, terminal.NewLogger(cfg.Log).With("dev", g.o.name(i)), bootstrap, node.Outside{HSM: module})
+	n, err := node.OpenWith(cfg, node.NewLogger(cfg.Log).With("dev", g.o.name(i)), bootstrap, node.Outside{HSM: module})
 	if err != nil {
 		return err
 	}
@@ -289,7 +288,7 @@ func (g *group) openHSMs(ctx context.Context, from int) (wait func()) {
 			if err != nil || os.MkdirAll(cfg.DataDir, 0o700) != nil {
 				return
 			}
-			module, err := node.OpenHSM(cfg, true, terminal.NewLogger(cfg.Log))
+			module, err := node.OpenHSM(cfg, true, node.NewLogger(cfg.Log))
 			if err != nil {
 				return
 			}
@@ -338,7 +337,7 @@ func (g *group) join(ctx context.Context, i int) error {
 	}
 	module := g.modules[i]
 	if module == nil {
-		if module, err = node.OpenHSM(cfg, true, terminal.NewLogger(cfg.Log)); err != nil {
+		if module, err = node.OpenHSM(cfg, true, node.NewLogger(cfg.Log)); err != nil {
 			return err
 		}
 		g.modules[i] = module

@@ -10,7 +10,6 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region"
 )
 
@@ -81,7 +80,7 @@ func Quorum(ctx context.Context, cfg *config.File, dryRun, yes, newCA bool) (*Qu
 			r.NodeID, r.Term, r.LastIndex, others))
 
 	}
-	b := &node.Birth{Config: cfg, Log: terminal.NewLoggerFrom("warn", cfg.Log), State: st, Rein: fsm.Reincarnation{NewCA: newCA}, Event: region.OperatorEvent{Name: "RecoverQuorum", Details: []region.Note{
+	b := &node.Birth{Config: cfg, Log: node.NewLoggerFrom("warn", cfg.Log), State: st, Rein: fsm.Reincarnation{NewCA: newCA}, Event: region.OperatorEvent{Name: "RecoverQuorum", Details: []region.Note{
 		{Name: "oldCluster", Value: r.OldCluster}, {Name: "lastIndex", Value: fmt.Sprint(r.LastIndex)}, {Name: "lost", Value: strings.Join(r.Left, ", ")},
 		{Name: "newCA", Value: fmt.Sprint(newCA)},
 	}}}

@@ -26,7 +26,6 @@ import (
 	"github.com/trentkms/trent/hsm/soft"
 	"github.com/trentkms/trent/internal/continuous"
 	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region"
 )
 
@@ -159,7 +158,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	if len(report.Returned) > 0 {
 		ev.Details = append(ev.Details, region.Note{Name: "deletedKeysRestored", Value: strings.Join(report.Returned, ",")})
 	}
-	b := &node.Birth{Config: cfg, Log: terminal.NewLoggerFrom("warn", cfg.Log), State: from.State, Rein: *rein, Event: ev}
+	b := &node.Birth{Config: cfg, Log: node.NewLoggerFrom("warn", cfg.Log), State: from.State, Rein: *rein, Event: ev}
 	if waits {
 		b.Confirmed = func(ctx context.Context, s *region.Service) (string, error) {
 			if id, _, _ := strings.Cut(strings.TrimSpace(r.Confirmation), ":"); from.State.OperatorKey(id) != nil && from.Latest.OperatorKey(id) == nil {
@@ -213,7 +212,7 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 			return nil, nil, fmt.Errorf("data directory: %w", err)
 		}
 	}
-	log := terminal.NewLoggerFrom("warn", cfg.Log)
+	log := node.NewLoggerFrom("warn", cfg.Log)
 	o := &opener{keys: keys, offline: map[string]*recovery.Domain{}}
 	defer o.wipe()
 	untried := ""

@@ -17,7 +17,6 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region/membership"
 )
 
@@ -93,7 +92,7 @@ func Init(ctx context.Context, cfg *config.File, recoveryKey []byte, deliver fun
 			cfg.DataDir, cfg.Region))
 
 	}
-	n, err := node.Open(cfg, terminal.NewLoggerFrom("error", cfg.Log), !exists)
+	n, err := node.Open(cfg, node.NewLoggerFrom("error", cfg.Log), !exists)
 	if err != nil {
 		return err
 	}
@@ -128,7 +127,7 @@ func Init(ctx context.Context, cfg *config.File, recoveryKey []byte, deliver fun
 			err = fmt.Errorf("the region exists, but has no recovery key; start the node and use 'trent operator recovery-key register': %w", err)
 		}
 	} else if cfg.HSM.Seal != nil {
-		terminal.NewLoggerFrom("warn", cfg.Log).Warn(NoRecoveryKey)
+		node.NewLoggerFrom("warn", cfg.Log).Warn(NoRecoveryKey)
 	}
 	return errors.Join(deliver(Region{ids.ClusterID, ids.NodeID, cfg.Region, cfg.Account, id, string(secret), registered.Name}), err)
 }

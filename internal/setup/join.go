@@ -11,7 +11,6 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region/membership"
 )
 
@@ -31,7 +30,7 @@ func Join(ctx context.Context, cfg *config.File, j membership.Joining) error {
 	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
-	module, err := node.OpenHSM(cfg, true, terminal.NewLoggerFrom("warn", cfg.Log))
+	module, err := node.OpenHSM(cfg, true, node.NewLoggerFrom("warn", cfg.Log))
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/seal"
-	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region"
 )
 
@@ -43,7 +42,7 @@ func ChangeSeal(ctx context.Context, cfg *config.File, old config.HSM) (_ *opera
 	if err := mayWriteToken(cfg); err != nil {
 		return nil, err
 	}
-	log, before := terminal.NewLoggerFrom("warn", cfg.Log), *cfg
+	log, before := node.NewLoggerFrom("warn", cfg.Log), *cfg
 	before.HSM = old
 	opts := soft.Options{Path: node.TokenPath(cfg)}
 	token, err := seal.Open(ctx, node.SealOf(&before, false, log), opts)
@@ -82,7 +81,7 @@ func RecoverSeal(ctx context.Context, cfg *config.File, key *recovery.Key) (kept
 		return "", err
 	}
 	defer func() { _, _ = os.Remove(staged), os.Remove(staged+".lock") }()
-	token, err := seal.Open(ctx, node.SealOf(cfg, false, terminal.NewLoggerFrom("warn", cfg.Log)), soft.Options{Path: staged, Create: true, Label: "trent"})
+	token, err := seal.Open(ctx, node.SealOf(cfg, false, node.NewLoggerFrom("warn", cfg.Log)), soft.Options{Path: staged, Create: true, Label: "trent"})
 	if err == nil {
 		err = errors.Join(region.TakeDomainsOf(ctx, token, st, key), token.Close())
 	}

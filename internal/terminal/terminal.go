@@ -5,14 +5,10 @@ package terminal
 import (
 	"fmt"
 	"io"
-	"log/slog"
-	"os"
 	"strings"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
-
-	"github.com/trentkms/trent/cmd/trent/config"
 )
 
 // The output of commands contains text that others chose: names, descriptions, user agents, answers of other machines. A terminal
@@ -115,25 +111,4 @@ func (d *Display) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return len(p), nil
-}
-
-// NewLoggerFrom is newLogger for a command that runs a node for a moment: what a node reports of every start is no news then.
-func NewLoggerFrom(level string, c *config.Log) *slog.Logger {
-	quiet := *c
-	if quiet.Level == "info" {
-		quiet.Level = level
-	}
-	return NewLogger(&quiet)
-}
-
-// NewLogger makes the operator's log.
-func NewLogger(c *config.Log) *slog.Logger {
-	var level slog.Level
-	_ = level.UnmarshalText([]byte(c.Level)) // checked with the configuration
-	opts := &slog.HandlerOptions{Level: level}
-	out := &Display{To: os.Stderr}
-	if c.Format == "json" {
-		return slog.New(slog.NewJSONHandler(out, opts))
-	}
-	return slog.New(slog.NewTextHandler(out, opts))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/kmsplugin"
 	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/terminal"
 )
 
@@ -38,7 +39,7 @@ func Command() *cobra.Command {
 			if p.Key == "" { // usually because a variable is not set
 				return exit.Usage(errors.New("--key is empty: give the id, ARN or alias of the key"))
 			}
-			p.Log = terminal.NewLogger(&config.Log{Level: "info", Format: string(log)})
+			p.Log = node.NewLogger(&config.Log{Level: "info", Format: string(log)})
 			client, err := kmsplugin.NewClient(cmd.Context(), endpoint, region)
 			if err != nil {
 				return exit.Usage(err)

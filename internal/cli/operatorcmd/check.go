@@ -154,7 +154,7 @@ func problems(ctx context.Context, cfg *config.File) (all []error) {
 	}
 	for i := range cfg.Listeners {
 		l := &cfg.Listeners[i]
-		_, err := node.NewEndpoint(ctx, l, terminal.NewLogger(cfg.Log))
+		_, err := node.NewEndpoint(ctx, l, node.NewLogger(cfg.Log))
 		if err != nil {
 			all = append(all, err) // which names the listener
 		}

@@ -148,6 +148,6 @@ func (c *configFlags) asNode(cfg *config.File, do func() error) error {
 }
 
 func keepingOwner(cfg *config.File, do func() error) error {
-	defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
+	defer setup.KeepOwner(cfg, node.NewLogger(cfg.Log))()
 	return do()
 }

@@ -47,8 +47,8 @@ func hsmCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
-			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
-			log := terminal.NewLoggerFrom("warn", cfg.Log)
+			defer setup.KeepOwner(cfg, node.NewLogger(cfg.Log))()
+			log := node.NewLoggerFrom("warn", cfg.Log)
 			m, err := node.OpenHSM(cfg, false, log)
 			if err != nil {
 				if token := node.ExplainToken(cfg, err, log); token != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/trentkms/trent/cmd/trent/podsecrets"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/pod"
-	"github.com/trentkms/trent/internal/terminal"
 )
 
 // podFlags are the flags of both commands.
@@ -48,7 +48,7 @@ func podEnterCommand() *cobra.Command {
 			if e.Secrets, err = podsecrets.New(f.account); err != nil {
 				return err
 			}
-			e.Secret, e.Log = f.secret, terminal.NewLogger(e.Config.Log)
+			e.Secret, e.Log = f.secret, node.NewLogger(e.Config.Log)
 			return e.Run(cmd.Context())
 		},
 	}
@@ -72,7 +72,7 @@ func podAdmitCommand() *cobra.Command {
 				return err
 			}
 			a.Node, a.Secret = &f.Flags, f.secret
-			a.Run(cmd.Context(), terminal.NewLogger(&config.Log{Level: "info", Format: "json"}))
+			a.Run(cmd.Context(), node.NewLogger(&config.Log{Level: "info", Format: "json"}))
 			return nil
 		},
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
+	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/operator"
 	"github.com/trentkms/trent/internal/restore"
 	"github.com/trentkms/trent/internal/setup"
-	"github.com/trentkms/trent/internal/terminal"
 )
 
 func recoverCommand() *cobra.Command {
@@ -42,7 +42,7 @@ func recoverQuorumCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
-			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
+			defer setup.KeepOwner(cfg, node.NewLogger(cfg.Log))()
 			if err := cli.ProtectProcess(); err != nil {
 				return err
 			}

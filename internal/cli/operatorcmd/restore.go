@@ -17,6 +17,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm/recovery"
 	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/node"
 	"github.com/trentkms/trent/internal/restore"
 	"github.com/trentkms/trent/internal/setup"
 	"github.com/trentkms/trent/internal/terminal"
@@ -49,7 +50,7 @@ func snapshotRestoreCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
-			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
+			defer setup.KeepOwner(cfg, node.NewLogger(cfg.Log))()
 			if err := cli.ProtectProcess(); err != nil {
 				return err
 			}

@@ -89,7 +89,7 @@ func changeSeal(cmd *cobra.Command, f *admin.Flags, oldPIN, oldConfig string) (*
 	if err := cli.ProtectProcess(); err != nil {
 		return nil, err
 	}
-	defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
+	defer setup.KeepOwner(cfg, node.NewLogger(cfg.Log))()
 	return setup.ChangeSeal(cmd.Context(), cfg, old)
 }
 
@@ -118,7 +118,7 @@ func sealRecoverCommand() *cobra.Command {
 			if key == nil {
 				return exit.Usage(errNoRecoveryKey)
 			}
-			defer setup.KeepOwner(cfg, terminal.NewLogger(cfg.Log))()
+			defer setup.KeepOwner(cfg, node.NewLogger(cfg.Log))()
 			kept, err := setup.RecoverSeal(cmd.Context(), cfg, key)
 			if err != nil {
 				return err

@@ -146,7 +146,7 @@ func (s *snapshotSource) openKey(ctx context.Context, f *backup.File, key *recov
 	if err != nil {
 		return nil, exit.Usage(err)
 	}
-	module, err := node.OpenHSM(cfg, false, terminal.NewLoggerFrom("warn", cfg.Log))
+	module, err := node.OpenHSM(cfg, false, node.NewLoggerFrom("warn", cfg.Log))
 	if err != nil {
 		return nil, fmt.Errorf("the node is not running, and its HSM cannot be opened: %w", err)
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/terminal"
 )
 
 // Command returns trent server.
@@ -51,7 +50,7 @@ func runServer(ctx context.Context, cfg *config.File) error {
 		return exit.Usage(fmt.Errorf("%s holds no node; run 'trent operator init --config FILE' to create a region, 'trent operator join' to join one, "+
 			"or 'trent operator snapshot restore' to bring one back. If a node ran here, keep the directory: it may hold the HSM", cfg.DataDir))
 	}
-	n, err := node.Open(cfg, terminal.NewLogger(cfg.Log), false)
+	n, err := node.Open(cfg, node.NewLogger(cfg.Log), false)
 	if err != nil {
 		return err
 	}
