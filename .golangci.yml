@@ -6,7 +6,7 @@ linters:
   settings:
     errcheck:
       # Prints, like fmt.Fprintf.
-      exclude-functions: [github.com/trentkms/trent/internal/terminal.Say]
+      exclude-functions: [github.com/trentkms/trent/internal/base/terminal.Say]
     gosec:
       excludes:
         - G104 # errcheck reports unchecked errors

@@ -9,9 +9,9 @@ export GOFIPS140
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
 
 ROOT    := github.com/trentkms/trent
-# Empty in a checkout without tags: the program then takes internal/node/VERSION.
+# Empty in a checkout without tags: the program then takes internal/server/node/VERSION.
 VERSION := $(shell git describe --tags --dirty 2>/dev/null)
-LDFLAGS := -X $(ROOT)/internal/node.Version=$(VERSION)
+LDFLAGS := -X $(ROOT)/internal/server/node.Version=$(VERSION)
 PACKAGES := ./...
 
 .PHONY: package alerts kubernetes clients chart guides debian help build run cluster test check fmt vet staticcheck web web-modules unit race integration fuzz restore-drill backup-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
@@ -46,14 +46,14 @@ timed:
 		test -z "$$failed" || { echo "FAILED stages:$$failed"; exit 1; }
 
 # Packages whose tests pass however little of a processor they get: they have no clock, or a virtual one.
-COMPUTING = internal/inventory api/acts api/awsjson api/cloudtrail api/console api/facts api/iam api/query api/sts api/xksproxy \
+COMPUTING = internal/client/inventory api/acts api/awsjson api/cloudtrail api/console api/facts api/iam api/query api/sts api/xksproxy \
 	fsm hsm/hsmtest hsm/hsmtest/publishedrsa hsm/internal/k256 hsm/internal/mldsamu hsm/internal/mlkem hsm/kwp \
 	hsm/pkcs8 hsm/recovery hsm/soft integration/chaos/check integration/chaos/report integration/simulate \
-	internal/continuous region/arn region/attest region/envelope region/fault region/keyspec region/keystate region/policy region/shape region/work
+	internal/server/continuous region/arn region/attest region/envelope region/fault region/keyspec region/keystate region/policy region/shape region/work
 # The same holds for the long simulations of package cluster. They run once, under the race detector.
 SIMULATIONS = '^(TestReadsAreLinearizable|TestDeadTail|TestDeposedLeader|TestFailoverTime)$$'
 # Packages whose tests all run under the race detector, and therefore only there.
-RACE_ONLY = internal/node region/federation region/membership region/mesh region/oidc \
+RACE_ONLY = internal/server/node region/federation region/membership region/mesh region/oidc \
 	api/proxyproto api/sigv4 api/throttle cluster/backup cluster/notify cluster/places cmd/trent/config hsm hsm/xks
 # Packages that also run there, but without the tests that only compute, which would take minutes (-short).
 RACE_TOO = cluster cluster/transport
@@ -206,7 +206,7 @@ debian: ## install, upgrade and remove the package in a separate Debian system (
 alerts: ## test the alert rules with promtool, also against scrapes of real nodes
 	@.ci/tools alerts
 	cd deploy/prometheus && promtool check rules alerts.yml && promtool test rules alerts_test.yml
-	TRENT_PROMTOOL=promtool $(GO) test -count=1 -v -run '^TestAlerts' ./integration/simulate ./internal/node
+	TRENT_PROMTOOL=promtool $(GO) test -count=1 -v -run '^TestAlerts' ./integration/simulate ./internal/server/node
 
 kubernetes: ## run a real Kubernetes API server with the plugin; the first build takes ten minutes
 	@.ci/tools kubernetes
@@ -220,7 +220,7 @@ clients: tools ## run SOPS, Tink, SDKs and other clients against a node, as docs
 	cd integration/clients/programs && GOFIPS140=off GOBIN=$(CURDIR)/bin/clients $(GO) install tool
 	cd integration/clients/programs && npm ci --no-audit --no-fund --loglevel=error
 	TRENT_CLIENTS=$(CURDIR)/bin/clients $(GO) test -count=1 -timeout 30m -v -run '^TestClients$$/$(ONLY)' ./integration
-	$(if $(ONLY),,TRENT_CLIENTS=$(CURDIR)/bin/clients $(GO) test -count=1 -timeout 30m -v -run '^Test(Ceph|MariaDB|AgainstVault|LoginsAgainstVault|CopyFromVault)$$' ./integration/cluster ./internal/vault)
+	$(if $(ONLY),,TRENT_CLIENTS=$(CURDIR)/bin/clients $(GO) test -count=1 -timeout 30m -v -run '^Test(Ceph|MariaDB|AgainstVault|LoginsAgainstVault|CopyFromVault)$$' ./integration/cluster ./internal/protocol/vault)
 
 chart: export PATH := $(PATH):$(CURDIR)/bin/test
 chart: ## check and render the chart with Helm: the installed one, or one built from its module, which takes minutes

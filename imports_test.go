@@ -1,10 +1,11 @@
 package trent_test
 
 import (
+	"bytes"
 	"encoding/json"
-	"errors"
-	"io"
+	"os"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -12,117 +13,83 @@ import (
 
 const module = "github.com/trentkms/trent/"
 
-// order is the architecture: what each tree of packages may import of this module besides itself. Imports run downwards, so that
-// everything hard to get right can be tested without a server, and the state machine and the HSM know nothing of either.
-var order = []struct {
-	tree string
-	may  []string
-	why  string
+// layers is the architecture, from the top: a package imports its own layer and those below it.
+// A folder stands for the packages in it, and the longest match counts.
+var layers = []struct {
+	name    string
+	folders []string
 }{
-	{"internal/testutil", nil, "every test may use it, so it knows no package"},
-	{"internal/errkind", nil, "an error that carries its status is a leaf"},
-	{"internal/operator", []string{"internal/errkind", "api/audit", "region", "fsm"}, "clients use the table of the operator API, so it knows no server"},
-	{"internal/cache", nil, "a cache knows nothing of what it keeps"},
-	{"internal/fair", nil, "sharing among tenants is arithmetic"},
-	{"internal/memory", nil, "the memory of the process is a leaf"},
-	{"region/shape", nil, "values and constraints are a leaf: every layer uses them"},
-	{"region/fault", nil, "the error table is a leaf"},
-	{"region/iamfault", nil, "the error table is a leaf"},
-	{"region/arn", []string{"region/fault"}, "identifiers are pure"},
-	{"region/keyspec", []string{"region/shape", "region/fault", "hsm"}, "the table of key specs is data"},
-	{"region/keystate", []string{"region/shape", "region/fault", "region/keyspec", "hsm"}, "the state table is data"},
-	{"region/work", nil, "what every loop over a request's input is charged to is a leaf"},
-	{"region/envelope", []string{"region/shape", "region/arn", "region/fault"}, "the ciphertext format must be testable without an HSM"},
-	{"region/policy", []string{"region/work"}, "the policy engine is a pure function of what it is given, a budget among it"},
-	{"region/oidc", []string{"internal/cache"}, "tokens are verified without state"},
-	{"internal/clientcert", nil, "certificates and their proofs are checked without state"},
-	{"region/attest", nil, "attestation documents are verified without state"},
-	{"region/diskmark", []string{"hsm"}, "what the HSM remembers of a log needs no group"},
-	{"region/link", nil, "how regions talk is an interface: what is said stands on it, and so do the connections"},
-	{"region/multiregion", []string{"region/link", "fsm", "cluster/notify"}, "the protocol decides nothing about keys and knows no HSM"},
-	{"region/mesh", []string{"region/link", "cluster/transport", "cluster/places", "cluster/notify"}, "connections between regions know no keys"},
-	{"region/iam", []string{"internal/clientcert", "internal/errkind", "region", "fsm"}, "IAM and STS stand on the frame that all operations share: they know neither the group nor the HSM"},
-	{"api/awsjson", []string{"region/shape"}, "the codec knows no operation"},
-	{"api/query", []string{"api/awsjson", "region"}, "the codec and the form of operations know no server"},
-	{"api/facts", []string{"internal/cache", "region", "fsm"}, "what the engine reads comes from the state"},
-	{"api/acts", []string{"internal/operator", "fsm"}, "a table of operations knows no server"},
-	{"api/iam", []string{"internal/operator", "api/query", "api/facts", "region", "fsm"}, "a table of operations knows no server"},
-	{"api/jsonapi", []string{"api/awsjson", "region"}, "the form of operations knows no server"},
-	{"api/cloudtrail", []string{"api/jsonapi", "api/audit", "region", "region/shape"}, "a table of operations knows no server"},
-	{"internal/usage", []string{"api/audit"}, "counts know neither requests nor the group"},
-	{"internal/auditsearch", []string{"api/audit", "api/jsonapi", "internal/usage", "internal/errkind", "region", "fsm"}, "a table of operations knows no server"},
-	{"internal/servicequotas", []string{"api/jsonapi", "internal/operator", "region"}, "a table of operations knows no server"},
-	{"internal/tagging", []string{"api/jsonapi", "region", "fsm"}, "a table of operations knows no server"},
-	{"internal/cloudwatch", []string{"api/audit", "api/jsonapi", "internal/usage", "region", "fsm"}, "a table of operations knows no server"},
-	{"internal/rpccbor", nil, "the codec knows no operation"},
-	{"internal/stack", []string{"internal/iamclient", "cmd/trent/exit"}, "a stack is deployed by a client of the public API"},
-	{"api/sts", []string{"api/query", "region"}, "a table of operations knows no server"},
-	{"api/console", nil, "the console is a client: static files"},
-	{"api/proxyproto", nil, "a parser of outside input stands alone"},
-	{"api/throttle", nil, "counting is pure"},
-	{"api/sigv4", nil, "signatures need no state"},
-	{"api/audit", []string{"internal/fair"}, "the audit log must outlive every other part"},
-	{"fsm", nil, "the state machine is deterministic: it knows commands and nothing else"},
-	{"internal/alerttest", nil, "it sees nodes as Prometheus does"},
-	{"internal/fieldtest", nil, "every test may use it, so it knows no package"},
-	{"hsm", []string{"internal/fair"}, "a module knows keys, not their policies"},
-	{"cluster/places", nil, "who gets a place is a rule of its own, for every listener"},
-	{"cluster/durable", nil, "how a file is written is a leaf: every layer but the HSM's uses it"},
-	{"cluster/notify", nil, "how news is told within a node is a leaf"},
-	{"cluster", []string{"internal/errkind", "fsm"}, "a Raft group knows its state machine"},
-	{"region", []string{"internal/fair", "internal/cache", "internal/errkind", "cluster", "fsm", "hsm"}, "operations stand on the group and the HSM, and not on HTTP"},
-	{"internal/authn", []string{"internal/cache", "api/sigv4", "api/throttle", "region", "fsm"}, "credentials mean the same in every protocol"},
-	{"internal/pipeline", []string{"internal/fair", "internal/usage", "api/audit", "api/facts", "api/throttle", "region", "cluster", "fsm"}, "the steps of a request know no protocol"},
-	{"internal/secrets", []string{"internal/pipeline", "api/audit", "region", "fsm"}, "secrets are the same in every protocol"},
-	{"internal/access", []string{"api/audit", "api/facts", "api/iam", "api/sts", "internal/operator", "region", "fsm"}, "an analysis reads the state, and knows no server"},
-	{"internal/inventory", []string{"internal/access", "internal/iamclient", "internal/operator", "region"}, "writing a report needs no command line"},
-	{"api", []string{"internal/rpccbor", "internal/fair", "internal/access", "internal/secrets", "internal/usage", "internal/authn", "internal/pipeline", "internal/operator", "region", "cluster", "fsm", "hsm"}, "the edge stands on the region"},
-	{"internal/vault", []string{"internal/pipeline", "internal/secrets", "api", "region", "fsm"}, "a protocol knows no node"},
-	{"internal/vault/enrol", []string{"internal/vault", "internal/iamclient", "cmd/trent/exit", "region/iam"}, "enrolment is a client of IAM and KMS"},
-	{"internal/vault/kvcopy", []string{"internal/vault", "internal/secrets", "internal/iamclient", "internal/terminal"}, "copying is a client of Vault and KMS"},
-	{"internal/shares", []string{"hsm/recovery", "region/membership", "cluster/durable", "internal/terminal"}, "a ceremony is held offline, and knows no node"},
-	{"internal/kmip/ttlv", nil, "a parser of outside input stands alone"},
-	{"internal/kmip/enrol", []string{"internal/kmip", "internal/iamclient", "internal/secrets", "internal/clientcert", "cluster/durable", "cmd/trent/textfile"}, "enrolment is a client of IAM and KMS"},
-	{"internal/kmip", []string{"internal/clientcert", "internal/authn", "internal/pipeline", "internal/secrets", "api/audit", "api/throttle", "region", "cluster/places", "fsm"}, "a protocol stands on the pipeline"},
-	{"internal/seal", []string{"hsm/soft"}, "a seal keeps a PIN, and knows no node"},
-	{"internal/continuous", []string{"region", "cluster", "fsm"}, "shipping and replaying segments needs no server"},
-	{"internal/nodeconfig", []string{"cmd/trent/config", "internal/clientenv"}, "writing a configuration needs no server"},
-	{"internal/node", []string{"internal/terminal", "internal/nodeconfig", "internal/cloudwatch", "internal/servicequotas", "internal/tagging", "internal/consolesession", "internal/vault", "internal/kmip", "internal/cache", "internal/fair", "internal/memory", "internal/pipeline", "internal/auditsearch", "internal/usage", "internal/continuous", "internal/seal", "internal/operator", "internal/errkind", "cmd/trent/config", "cmd/trent/devtls", "cmd/trent/exit", "cmd/trent/textfile", "api", "region", "cluster", "fsm", "hsm"}, "the server puts all parts together, and knows no command"},
-	{"internal/terminal", nil, "escaping text needs no command"},
-	{"internal/clientenv", []string{"cluster/durable"}, "a client's settings are text"},
-	{"internal/seed", []string{"cmd/trent/textfile", "region"}, "a parser of a file knows no server"},
-	{"internal/iamclient", []string{"api/sigv4", "cmd/trent/exit", "cmd/trent/textfile", "internal/terminal"}, "a client knows no server"},
-	{"internal/iamfile", []string{"internal/iamclient", "cmd/trent/exit", "cmd/trent/textfile"}, "export and import are clients of IAM"},
-	{"internal/consolesession", []string{"api/jsonapi", "region", "fsm"}, "console sessions are operations of the API, and know no node"},
-	{"internal/demo", []string{"internal/iamclient", "internal/clientcert", "internal/kmip/enrol", "api/sigv4"}, "the demo is a client of the public API"},
-	{"internal/dev", []string{"internal/demo", "internal/vault", "internal/kmip/enrol", "internal/iamclient", "internal/node", "internal/clientenv", "internal/seed", "internal/terminal", "cmd/trent", "api", "region", "cluster", "fsm", "hsm"}, "running nodes needs no command line"},
-	{"internal/cli/admin", []string{"internal/operator", "internal/cli", "internal/iamclient", "cmd/trent", "api/sigv4"}, "the client of the operator API knows no server"},
-	{"internal/setup", []string{"internal/seal", "internal/operator", "hsm", "internal/node", "internal/terminal", "cmd/trent", "region", "cluster"}, "preparing a node needs no command line"},
-	{"internal/restore", []string{"internal/continuous", "internal/node", "internal/terminal", "cmd/trent", "api/audit", "region", "cluster", "fsm", "hsm"}, "a restore needs no command line"},
-	{"internal/pod", []string{"internal/setup", "internal/operator", "cmd/trent", "region", "cluster"}, "pods do what operators would, without a command line"},
-	{"internal/cli", []string{"internal", "cmd/trent", "api", "region", "cluster", "fsm", "hsm"}, "commands parse and print: they may use everything, and only main uses them"},
-	{"cmd", []string{"internal", "api", "region", "cluster", "fsm", "hsm"}, "the composition root may know everything"},
+	{"main", []string{"cmd/trent"}},
+	{"cli", []string{"internal/cli"}},
+	{"dev", []string{"internal/dev", "cmd/trent/devtls"}},
+	{"server", []string{"internal/server", "cmd/trent/config", "cmd/trent/podsecrets"}},
+	{"client", []string{"internal/client", "cmd/trent/kmsplugin"}},
+	{"protocol", []string{"internal/protocol", "api/cloudtrail", "api/xksproxy"}},
+	{"api", []string{"api"}},
+	{"service", []string{"internal/service", "api/acts", "api/iam", "api/sts"}},
+	{"request", []string{
+		"internal/request", "api/audit", "api/awsjson", "api/facts", "api/jsonapi", "api/query", "api/sigv4",
+		"api/throttle",
+	}},
+	{"region", []string{"region"}},
+	{"cluster", []string{"cluster"}},
+	{"fsm", []string{"fsm"}},
+	{"hsm", []string{"hsm"}},
+	{"base", []string{"internal/base", "cmd/trent/exit", "cmd/trent/textfile"}},
+	{"testing", []string{"internal/testing"}},
+}
+
+// bans are imports that the order would allow, and that would cost a guarantee.
+var bans = []struct {
+	folder string
+	of     []string // folders of this module; "" is all of them
+	except []string
+	why    string
+}{
+	{"fsm", []string{""}, nil, "the same log must give the same state in every version"},
+	{"cluster", []string{"hsm"}, nil, "what Raft stores and sends is wrapped, and Raft cannot unwrap it"},
+	{"region/policy", []string{""}, []string{"region/work"}, "a decision depends on nothing but its input"},
+	{"region/iam", []string{"hsm", "cluster"}, nil, "IAM reaches the log and the HSM only through an authorized call"},
+	{"region/multiregion", []string{"hsm"}, nil, "the messages of other regions never drive the HSM"},
+	{"region/mesh", []string{"hsm", "fsm"}, nil, "a connection to another region reaches no key"},
+	{"internal/protocol", []string{"hsm"}, nil, "a protocol uses keys only through an authorized call"},
+	{"api/audit", []string{"region", "cluster", "fsm", "hsm"}, nil, "the audit log works when the region does not"},
+	{"api/console", []string{""}, nil, "the console has only the rights of who signed in"},
 }
 
 // TestImportOrder holds the order for the code itself; tests may reach further.
 func TestImportOrder(t *testing.T) {
 	for _, p := range packages(t) {
-		name, ours := strings.CutPrefix(p.ImportPath, module)
-		if !ours || strings.HasPrefix(name, "integration") {
+		own := layerOf(p.name)
+		if own < 0 {
+			t.Errorf("%s is in no layer; move it into one of the folders under internal", p.name)
 			continue
 		}
-		tree, may, why := ruleFor(name)
-		if tree == "" {
-			t.Errorf("%s has no place in the order; give it one", name)
-			continue
-		}
-		for _, imported := range p.Imports {
-			path, ours := strings.CutPrefix(imported, module)
-			if path == "internal/testutil" && strings.HasSuffix(name, "test") {
-				continue // a package of fixtures
+		for _, imported := range p.ours() {
+			if other := layerOf(imported); other >= 0 && other < own {
+				t.Errorf("%s (%s) imports %s (%s), which is above it", p.name, layers[own].name, imported, layers[other].name)
 			}
-			if ours && !within(path, tree) && !slices.ContainsFunc(may, func(m string) bool { return within(path, m) }) {
-				t.Errorf("%s imports %s: %s", name, path, why)
+			if within(imported, "internal/testing") && !strings.HasSuffix(p.name, "test") {
+				t.Errorf("%s imports %s, which is for tests and their fixtures", p.name, imported)
+			}
+		}
+	}
+}
+
+func TestImportBans(t *testing.T) {
+	all := packages(t)
+	for _, ban := range bans {
+		if !slices.ContainsFunc(all, func(p goPackage) bool { return within(p.name, ban.folder) }) {
+			t.Errorf("a ban names %s, which has no packages", ban.folder)
+		}
+		for _, p := range all {
+			if !within(p.name, ban.folder) {
+				continue
+			}
+			for _, imported := range p.ours() {
+				if within(imported, ban.of...) && !within(imported, ban.folder) && !within(imported, ban.except...) {
+					t.Errorf("%s imports %s: %s", p.name, imported, ban.why)
+				}
 			}
 		}
 	}
@@ -130,43 +97,130 @@ func TestImportOrder(t *testing.T) {
 
 // TestPackageComments holds that every package says what it guarantees.
 func TestPackageComments(t *testing.T) {
-	for _, p := range packages(t) {
-		if strings.HasPrefix(p.ImportPath, module) && p.Doc == "" && len(p.GoFiles) > 0 {
+	for _, p := range listPackages(t) {
+		if p.Doc == "" {
 			t.Errorf("%s has no package comment", p.ImportPath)
 		}
 	}
 }
 
-func ruleFor(name string) (tree string, may []string, why string) {
-	for _, o := range order {
-		if within(name, o.tree) && len(o.tree) > len(tree) {
-			tree, may, why = o.tree, o.may, o.why
+// TestArchitecturePage compares the picture in docs/architecture.md with the layers and the tree.
+func TestArchitecturePage(t *testing.T) {
+	names, shown := readPicture(t)
+	var want []string
+	for _, l := range layers {
+		want = append(want, l.name)
+	}
+	if !slices.Equal(names, want) {
+		t.Errorf("docs/architecture.md has the layers %v, want %v", names, want)
+	}
+	for _, p := range packages(t) {
+		own := layerOf(p.name)
+		if own >= 0 && shown[p.name] != layers[own].name {
+			t.Errorf("docs/architecture.md does not show %s in the layer %s", p.name, layers[own].name)
+		}
+		delete(shown, p.name)
+	}
+	for name := range shown {
+		t.Errorf("docs/architecture.md shows %s, which is no package", name)
+	}
+}
+
+// readPicture returns the picture's layers in their order, and the layer of each package in it.
+// A layer begins at the margin. Its lines have paths, then two spaces and a description. A path
+// that begins with "./" is relative to the last full path. A slash at the end marks a folder.
+func readPicture(t *testing.T) (names []string, shown map[string]string) {
+	t.Helper()
+	page, err := os.ReadFile("docs/architecture.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	picture := strings.Trim(fenced.FindString(string(page)), "`\n")
+	shown = map[string]string{}
+	var folder string
+	for line := range strings.Lines(picture) {
+		if !strings.HasPrefix(line, " ") {
+			name, rest, _ := strings.Cut(line, " ")
+			names = append(names, name)
+			line = rest
+		}
+		paths, _, _ := strings.Cut(strings.TrimSpace(line), "  ")
+		for name := range strings.FieldsSeq(paths) {
+			if strings.HasPrefix(name, "./") {
+				name = path.Join(folder, name)
+			} else {
+				folder = name
+			}
+			if !strings.HasSuffix(name, "/") {
+				shown[name] = names[len(names)-1]
+			}
 		}
 	}
-	return tree, may, why
+	return names, shown
 }
 
-func within(path, tree string) bool { return path == tree || strings.HasPrefix(path, tree+"/") }
+// layerOf returns the index of a package's layer, or -1.
+func layerOf(name string) int {
+	found, longest := -1, 0
+	for i, l := range layers {
+		for _, folder := range l.folders {
+			if within(name, folder) && len(folder) > longest {
+				found, longest = i, len(folder)
+			}
+		}
+	}
+	return found
+}
+
+// within reports whether a package is in one of the folders. The empty folder is the module.
+func within(name string, folders ...string) bool {
+	return slices.ContainsFunc(folders, func(folder string) bool {
+		return folder == "" || name == folder || strings.HasPrefix(name, folder+"/")
+	})
+}
 
 type goPackage struct {
-	ImportPath, Doc  string
-	Imports, GoFiles []string
+	ImportPath, Doc            string
+	Imports, GoFiles, CgoFiles []string
+	name                       string // the import path without the module
 }
 
+// ours returns what the package imports of this module.
+func (p goPackage) ours() []string {
+	var names []string
+	for _, imported := range p.Imports {
+		if name, ok := strings.CutPrefix(imported, module); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// packages returns the packages of the product: all but the test harness.
 func packages(t *testing.T) []goPackage {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Doc,Imports,GoFiles", "./...").Output()
+	return slices.DeleteFunc(listPackages(t), func(p goPackage) bool { return within(p.name, "integration") })
+}
+
+// listPackages returns the packages that have more than tests.
+func listPackages(t *testing.T) []goPackage {
+	t.Helper()
+	list := exec.Command("go", "list", "-json=ImportPath,Doc,Imports,GoFiles,CgoFiles", "./...")
+	list.Env = append(os.Environ(), "CGO_ENABLED=1")
+	out, err := list.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
 	var all []goPackage
-	for d := json.NewDecoder(strings.NewReader(string(out))); ; {
+	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var p goPackage
-		if err := d.Decode(&p); errors.Is(err, io.EOF) {
-			return all
-		} else if err != nil {
+		if err := d.Decode(&p); err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, p)
+		p.name = strings.TrimPrefix(p.ImportPath, module)
+		if len(p.GoFiles)+len(p.CgoFiles) > 0 {
+			all = append(all, p)
+		}
 	}
+	return all
 }

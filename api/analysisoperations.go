@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/trentkms/trent/internal/access"
+	"github.com/trentkms/trent/internal/service/access"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // documentsIn reads the documents of a folder by their names.

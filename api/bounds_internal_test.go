@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/api/sts"
-	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/iam"
 	"github.com/trentkms/trent/region/shape"

@@ -13,9 +13,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam/types"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/authn"
-	"github.com/trentkms/trent/internal/clientcert"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/base/clientcert"
+	"github.com/trentkms/trent/internal/request/authn"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 	regioniam "github.com/trentkms/trent/region/iam"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/shape"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/api/query"
-	"github.com/trentkms/trent/internal/pipeline"
-	"github.com/trentkms/trent/internal/rpccbor"
+	"github.com/trentkms/trent/internal/base/rpccbor"
+	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region/fault"
 )
 

@@ -6,7 +6,7 @@ import (
 	//lint:ignore SA1019 OperatorAPI.Act of release 0.2.0 has its type from there
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 // find returns the operation that a request is for, or nil. It honours the deprecated field Act.

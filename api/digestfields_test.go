@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/fieldtest"
+	"github.com/trentkms/trent/internal/testing/fieldtest"
 	"github.com/trentkms/trent/region"
 )
 

@@ -1,5 +1,5 @@
 // Package api has the protocols of AWS over HTTP (KMS, IAM, STS, the JSON services) and that of the operator
-// API. Each is a codec, an authenticator and a table of operations; package internal/pipeline calls them, and
+// API. Each is a codec, an authenticator and a table of operations; package internal/request/pipeline calls them, and
 // says what holds for every request.
 //
 // This package guarantees:

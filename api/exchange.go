@@ -12,8 +12,8 @@ import (
 
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/api/sigv4"
-	"github.com/trentkms/trent/internal/authn"
-	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/request/authn"
+	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )

@@ -21,7 +21,7 @@ import (
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 )
 

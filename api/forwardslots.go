@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/trentkms/trent/internal/fair"
+	"github.com/trentkms/trent/internal/base/fair"
 	"github.com/trentkms/trent/region/fault"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/trentkms/trent/api/facts"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 )
 

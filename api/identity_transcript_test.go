@@ -23,7 +23,7 @@ import (
 	"github.com/trentkms/trent/api/sts"
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/hsm/hsmtest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 var writeIdentities = flag.Bool("write-identities", false, "write the answers in testdata/identities.txt anew, to be read before they are committed")

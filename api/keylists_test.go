@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestWhatKeysShow: what a key can be used with, and all lists of KMS.

@@ -9,7 +9,7 @@ import (
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/api/query"
 	"github.com/trentkms/trent/api/sigv4"
-	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/request/pipeline"
 )
 
 // refuseLacking answers a request that is signed for a service that this server does not have, and reports

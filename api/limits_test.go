@@ -19,10 +19,10 @@ import (
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/hsm/hsmtest"
-	"github.com/trentkms/trent/internal/cache"
-	"github.com/trentkms/trent/internal/fair"
-	"github.com/trentkms/trent/internal/pipeline"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/base/cache"
+	"github.com/trentkms/trent/internal/base/fair"
+	"github.com/trentkms/trent/internal/request/pipeline"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/request/pipeline"
 )
 
 // Metrics are the collectors of requests and request quotas.

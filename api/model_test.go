@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/api/awsjson"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/policy"
 	"github.com/trentkms/trent/region/shape"
 )

@@ -17,7 +17,7 @@ import (
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestGrantAsTerraformMakesIt: aws_kms_grant has no members for services, and wants back what it has sent.

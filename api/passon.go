@@ -8,7 +8,7 @@ import (
 	"net/http"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region/fault"
 )
 

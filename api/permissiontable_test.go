@@ -10,7 +10,7 @@ import (
 
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/secrets"
+	"github.com/trentkms/trent/internal/service/secrets"
 	"github.com/trentkms/trent/region/policy"
 )
 

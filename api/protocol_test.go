@@ -13,8 +13,8 @@ import (
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/authn"
-	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/request/authn"
+	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )

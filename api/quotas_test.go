@@ -16,7 +16,7 @@ import (
 
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/throttle"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 )
 

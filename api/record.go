@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/audit"
-	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/attest"
 )

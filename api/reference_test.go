@@ -18,7 +18,7 @@ import (
 	apiiam "github.com/trentkms/trent/api/iam"
 	apists "github.com/trentkms/trent/api/sts"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/policy"
 )

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/trentkms/trent/internal/secrets"
+	"github.com/trentkms/trent/internal/service/secrets"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/secrets"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/service/secrets"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/work"
 )

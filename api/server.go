@@ -20,10 +20,10 @@ import (
 	"github.com/trentkms/trent/api/sts"
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/authn"
-	"github.com/trentkms/trent/internal/pipeline"
-	"github.com/trentkms/trent/internal/rpccbor"
-	"github.com/trentkms/trent/internal/usage"
+	"github.com/trentkms/trent/internal/base/rpccbor"
+	"github.com/trentkms/trent/internal/request/authn"
+	"github.com/trentkms/trent/internal/request/pipeline"
+	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/region"
 )
 

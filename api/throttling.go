@@ -7,8 +7,8 @@ import (
 
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/pipeline"
-	"github.com/trentkms/trent/internal/usage"
+	"github.com/trentkms/trent/internal/request/pipeline"
+	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )

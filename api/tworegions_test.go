@@ -23,7 +23,7 @@ import (
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 )
 

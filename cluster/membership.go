@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/errkind"
+	"github.com/trentkms/trent/internal/base/errkind"
 )
 
 // Errors of membership changes.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // The log is cut behind the only snapshot, so that neither a join nor a start can do without it.

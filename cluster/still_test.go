@@ -15,7 +15,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/notify"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // still is node f of the group x, f, y in virtual time. It follows x in term 2 and has applied five entries. None of its background work runs,

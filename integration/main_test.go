@@ -16,7 +16,7 @@ import (
 func TestMain(m *testing.M) { os.Exit(trenttest.Main(m, everyOperation, everyError)) }
 
 // elsewhere are the operations that need a second region: TestRegions makes each succeed, and return each error that it declares. Those of custom key
-// stores need an external key store proxy, which the tests of internal/node have; TestKeyStoresRefused and TestAuditOfKeyStores cover what works
+// stores need an external key store proxy, which the tests of internal/server/node have; TestKeyStoresRefused and TestAuditOfKeyStores cover what works
 // without one.
 var elsewhere = []string{
 	"ReplicateKey", "UpdatePrimaryRegion",

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/errkind"
+	"github.com/trentkms/trent/internal/base/errkind"
 )
 
 // HomeChange is what adopting or leaving a home means.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/errkind"
+	"github.com/trentkms/trent/internal/base/errkind"
 )
 
 var serviceNamePattern = regexp.MustCompile(`^[a-z][a-z0-9]*([.-][a-z0-9]+)*$`)

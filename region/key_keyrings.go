@@ -14,7 +14,7 @@ import (
 	"github.com/trentkms/trent/region/shape"
 )
 
-// What a key does as the keyring of secrets. Package internal/secrets decides who may ask for it.
+// What a key does as the keyring of secrets. Package internal/service/secrets decides who may ask for it.
 
 // SealValue encrypts a version of a secret under the current material of its keyring.
 func (s *Service) SealValue(ctx context.Context, c *Call, k *fsm.Key, id string, version int64, value shape.Secret) (sealed []byte, err error) {

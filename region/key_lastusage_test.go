@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 func use(key string, at time.Time, op string) Use {

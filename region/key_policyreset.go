@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/errkind"
+	"github.com/trentkms/trent/internal/base/errkind"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/policy"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // records are audit records by region, with the events behind the records of what operators, or a region by itself, did.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/multiregion"
 	"github.com/trentkms/trent/region/shape"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestLeftoverKeyHasOnePrimary: two regions have a key whose set went on without them, and the last region of that set is lost. Both operators

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/fair"
+	"github.com/trentkms/trent/internal/base/fair"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/link"

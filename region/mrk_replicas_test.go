@@ -13,7 +13,7 @@ import (
 
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/link"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/errkind"
+	"github.com/trentkms/trent/internal/base/errkind"
 )
 
 // WaitingAct is an act that waits for a second operator.

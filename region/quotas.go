@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/errkind"
+	"github.com/trentkms/trent/internal/base/errkind"
 )
 
 // ResourceQuota is one quota on what an account or a key can have.

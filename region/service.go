@@ -14,7 +14,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/xks"
-	"github.com/trentkms/trent/internal/fair"
+	"github.com/trentkms/trent/internal/base/fair"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/attest"
 	"github.com/trentkms/trent/region/fault"

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 // Prefix begins the actions of the operator API in policies.

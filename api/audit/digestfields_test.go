@@ -3,7 +3,7 @@ package audit
 import (
 	"testing"
 
-	"github.com/trentkms/trent/internal/fieldtest"
+	"github.com/trentkms/trent/internal/testing/fieldtest"
 )
 
 func TestDigestsCoverEveryField(t *testing.T) {

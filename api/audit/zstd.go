@@ -12,7 +12,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/trentkms/trent/internal/fair"
+	"github.com/trentkms/trent/internal/base/fair"
 )
 
 // zstdSuffix is what a segment that is compressed with Zstandard has after its name. Such a file is in the

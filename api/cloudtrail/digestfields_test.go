@@ -3,7 +3,7 @@ package cloudtrail
 import (
 	"testing"
 
-	"github.com/trentkms/trent/internal/fieldtest"
+	"github.com/trentkms/trent/internal/testing/fieldtest"
 )
 
 func TestTokenCoversEveryParameter(t *testing.T) {

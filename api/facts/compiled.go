@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/cache"
+	"github.com/trentkms/trent/internal/base/cache"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/policy"
 	"github.com/trentkms/trent/region/work"

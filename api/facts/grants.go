@@ -4,7 +4,7 @@ import (
 	"iter"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/cache"
+	"github.com/trentkms/trent/internal/base/cache"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/policy"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/trentkms/trent/api/facts"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/fieldtest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/fieldtest"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/policy"

@@ -1,7 +1,7 @@
 package iam
 
 import (
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region/policy"
 )
 

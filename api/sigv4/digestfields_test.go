@@ -3,7 +3,7 @@ package sigv4
 import (
 	"testing"
 
-	"github.com/trentkms/trent/internal/fieldtest"
+	"github.com/trentkms/trent/internal/testing/fieldtest"
 )
 
 func TestScopeIsCovered(t *testing.T) {

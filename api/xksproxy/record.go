@@ -7,7 +7,7 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/xks"
-	"github.com/trentkms/trent/internal/pipeline"
+	"github.com/trentkms/trent/internal/request/pipeline"
 )
 
 // eventSource is the eventSource of the records: the service that callers sign for.

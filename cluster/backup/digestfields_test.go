@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/trentkms/trent/internal/fieldtest"
+	"github.com/trentkms/trent/internal/testing/fieldtest"
 )
 
 func TestFileKeyIsBoundToEveryFieldOfTheHeader(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trentkms/trent/internal/clientcert"
+	"github.com/trentkms/trent/internal/base/clientcert"
 )
 
 // identity is an input of IAM. A value with a name in braces stands for something new, or that the lab has made: {user}, {role}, {group},

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 // remoteActs are the requests that can be sent to the operator API.

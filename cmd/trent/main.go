@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/accesscmd"
 	"github.com/trentkms/trent/internal/cli/auditcmd"
@@ -25,8 +26,7 @@ import (
 	"github.com/trentkms/trent/internal/cli/servercmd"
 	"github.com/trentkms/trent/internal/cli/stackcmd"
 	"github.com/trentkms/trent/internal/cli/vaultcmd"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/server/node"
 )
 
 func main() {

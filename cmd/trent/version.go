@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/server/node"
 )
 
 func versionCommand() *cobra.Command {

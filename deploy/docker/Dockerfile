@@ -11,11 +11,11 @@ RUN install -d -m 1777 /writable/tmp && install -d -m 700 -o 65532 -g 65532 /wri
 
 FROM source AS build-static
 ARG VERSION=
-RUN CGO_ENABLED=0 GOFIPS140=v1.0.0 go build -trimpath -pgo cmd/trent/release.pgo -ldflags "-s -w -X github.com/trentkms/trent/internal/node.Version=${VERSION}" -o /out/trent ./cmd/trent
+RUN CGO_ENABLED=0 GOFIPS140=v1.0.0 go build -trimpath -pgo cmd/trent/release.pgo -ldflags "-s -w -X github.com/trentkms/trent/internal/server/node.Version=${VERSION}" -o /out/trent ./cmd/trent
 
 FROM source AS build-pkcs11
 ARG VERSION=
-RUN CGO_ENABLED=1 GOFIPS140=v1.0.0 go build -trimpath -pgo cmd/trent/release.pgo -ldflags "-s -w -X github.com/trentkms/trent/internal/node.Version=${VERSION}" -o /out/trent ./cmd/trent
+RUN CGO_ENABLED=1 GOFIPS140=v1.0.0 go build -trimpath -pgo cmd/trent/release.pgo -ldflags "-s -w -X github.com/trentkms/trent/internal/server/node.Version=${VERSION}" -o /out/trent ./cmd/trent
 
 FROM debian:bookworm-slim AS pkcs11
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*

@@ -126,7 +126,7 @@ func newRelease(source, out string) (*release, error) {
 	if err != nil {
 		return nil, err
 	}
-	next, err := os.ReadFile(filepath.Join(source, "internal", "node", "VERSION"))
+	next, err := os.ReadFile(filepath.Join(source, "internal", "server", "node", "VERSION"))
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func semantic(described, next string) string {
 }
 
 // linked is the package whose Version and Commit the linker sets.
-const linked = "github.com/trentkms/trent/internal/node"
+const linked = "github.com/trentkms/trent/internal/server/node"
 
 // build compiles the program of a target.
 func (r *release) build(t target) (string, error) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/hsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // openssl runs the openssl command in a directory of files; the test is skipped without it.

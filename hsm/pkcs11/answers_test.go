@@ -13,7 +13,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestTrialsOfPoorTokens: what a token refuses or computes wrongly is missing, with the reason. If it goes away meanwhile, the trial fails instead:

@@ -8,7 +8,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
-	"github.com/trentkms/trent/internal/fair"
+	"github.com/trentkms/trent/internal/base/fair"
 )
 
 // keyWrap is the token's mechanism of AES key wrap with padding (RFC 5649).

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm"
-	"github.com/trentkms/trent/internal/fair"
+	"github.com/trentkms/trent/internal/base/fair"
 )
 
 // Module is an open token.

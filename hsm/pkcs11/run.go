@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/hsm"
-	"github.com/trentkms/trent/internal/fair"
+	"github.com/trentkms/trent/internal/base/fair"
 )
 
 // admit waits for a place in the pool. Tenants take turns.

@@ -15,7 +15,7 @@ import (
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest"
 	"github.com/trentkms/trent/hsm/kwp"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // softokenPaths are where distributions put NSS's softoken.

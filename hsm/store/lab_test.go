@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"github.com/trentkms/trent/hsm/hsmtest/softhsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // workerEnv makes the test binary act as a worker. Its value is a directory whose files plant faults.

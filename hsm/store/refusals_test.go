@@ -16,7 +16,7 @@ import (
 
 	"github.com/miekg/pkcs11"
 
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 type (

@@ -3,7 +3,7 @@ package xks
 import (
 	"testing"
 
-	"github.com/trentkms/trent/internal/fieldtest"
+	"github.com/trentkms/trent/internal/testing/fieldtest"
 )
 
 func TestIntegrityCoversEveryField(t *testing.T) {

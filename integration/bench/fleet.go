@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
-	"github.com/trentkms/trent/internal/iamclient"
+	"github.com/trentkms/trent/internal/client/awsclient"
 )
 
 // fleetSize says how many keys and sessions a fleet's traffic has.
@@ -188,7 +188,7 @@ func (c *conn) decode(q *request, out any) error {
 }
 
 // createRoles makes the fleet's roles, and returns the access key of a user who may assume them.
-func createRoles(ctx context.Context, root *iamclient.Client) (sigv4.Credentials, error) {
+func createRoles(ctx context.Context, root *awsclient.Client) (sigv4.Credentials, error) {
 	var err error
 	do := func(operation string, in url.Values, out any) {
 		if err == nil {
@@ -221,7 +221,7 @@ func (c credentialsXML) credentials() sigv4.Credentials {
 }
 
 // assumeRole begins the nth session. SDKs ask for an hour by default.
-func assumeRole(ctx context.Context, launcher *iamclient.Client, n int, lasts time.Duration) (*sigv4.Signer, error) {
+func assumeRole(ctx context.Context, launcher *awsclient.Client, n int, lasts time.Duration) (*sigv4.Signer, error) {
 	var made struct{ Credentials credentialsXML }
 	err := launcher.STS(ctx, "AssumeRole", url.Values{
 		"RoleArn":         {fmt.Sprintf("arn:aws:iam::%s:role/role-%d", benchAccount, n%fleetRoles)},

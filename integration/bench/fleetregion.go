@@ -13,7 +13,7 @@ import (
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/hsm/hsmtest/softhsm"
-	"github.com/trentkms/trent/internal/iamclient"
+	"github.com/trentkms/trent/internal/client/awsclient"
 )
 
 // settings are how a region differs from one node with the embedded HSM and all defaults.
@@ -45,7 +45,7 @@ func (s *settings) blocks() string {
 type fleetRegion struct {
 	*group
 	*fleet
-	launcher *iamclient.Client // assumes the roles
+	launcher *awsclient.Client // assumes the roles
 }
 
 // filled is what a later run must know of a region that -keep has kept.
@@ -169,8 +169,8 @@ func (r *fleetRegion) fill(ctx context.Context) (f filled, err error) {
 }
 
 // client calls IAM and STS at the first node.
-func (g *group) client(c sigv4.Credentials) (*iamclient.Client, error) {
-	return iamclient.At("https://"+g.members[0].address, regionName, c, g.certFile)
+func (g *group) client(c sigv4.Credentials) (*awsclient.Client, error) {
+	return awsclient.At("https://"+g.members[0].address, regionName, c, g.certFile)
 }
 
 // snapshot has a node take a snapshot.

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/integration/trenttest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // rgwIdle is how long RGW may keep a KMIP connection that it does not use, with a second to spare.

@@ -15,9 +15,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 
 	"github.com/trentkms/trent/api/sigv4"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/testutil"
-	"github.com/trentkms/trent/internal/vault/enrol"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/vaultenrol"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestMariaDB: a database that knows only an address and a token opens its table while a node is down, and
@@ -34,9 +34,9 @@ func TestMariaDB(t *testing.T) {
 	leader := r.leader()
 	others := slices.DeleteFunc(slices.Clone(r.nodes), func(p *process) bool { return p == leader })
 	mount, admin := "http://"+vaults[others[0]]+"/v1/db", others[1]
-	root := testutil.Must(iamclient.At("http://"+admin.api, r.name, sigv4.Credentials{AccessKeyID: r.key, SecretAccessKey: []byte(r.secret)}, ""))(t)
-	writer := testutil.Must((&enrol.Client{User: "dba", Mounts: []string{"db"}, Write: true}).Enrol(t.Context(), root))(t)
-	token := testutil.Must((&enrol.Client{User: "mariadb", Mounts: []string{"db"}}).Enrol(t.Context(), root))(t)
+	root := testutil.Must(awsclient.At("http://"+admin.api, r.name, sigv4.Credentials{AccessKeyID: r.key, SecretAccessKey: []byte(r.secret)}, ""))(t)
+	writer := testutil.Must((&vaultenrol.Client{User: "dba", Mounts: []string{"db"}, Write: true}).Enrol(t.Context(), root))(t)
+	token := testutil.Must((&vaultenrol.Client{User: "mariadb", Mounts: []string{"db"}}).Enrol(t.Context(), root))(t)
 	request := func(method, body string) int {
 		q := testutil.Must(http.NewRequestWithContext(ctx(t), method, mount+"/data/1", strings.NewReader(body)))(t)
 		q.Header.Set("X-Vault-Token", writer.Secret)

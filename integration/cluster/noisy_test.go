@@ -22,8 +22,8 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/sigv4"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 var (
@@ -87,8 +87,8 @@ func (n *neighbours) address(p *process, serves string) string {
 }
 
 // admin is a client of an account's root user.
-func (n *neighbours) admin(root sigv4.Credentials) *iamclient.Client {
-	return testutil.Must(iamclient.At("http://"+n.nodes[0].api, n.name, root, ""))(n.t)
+func (n *neighbours) admin(root sigv4.Credentials) *awsclient.Client {
+	return testutil.Must(awsclient.At("http://"+n.nodes[0].api, n.name, root, ""))(n.t)
 }
 
 // TestNoisyNeighbour has one account and a client without credentials take all they can from nodes

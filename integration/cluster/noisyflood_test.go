@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // noise is something that clients of the loud account, or without one, do again and again. It

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/api/sigv4"
-	"github.com/trentkms/trent/internal/kmip/enrol"
-	"github.com/trentkms/trent/internal/kmip/ttlv"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/client/kmipenrol"
+	"github.com/trentkms/trent/internal/protocol/kmip/ttlv"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 var kmipProtocol = protocol{serves: "kmip", calls: kmipCalls, noises: kmipNoises}
@@ -90,14 +90,14 @@ type kmipClient struct {
 // kmipClient makes a certificate, and enrols it in an account unless root is nil.
 func (n *neighbours) kmipClient(address string, root *sigv4.Credentials) *kmipClient {
 	dir := filepath.Join(n.dir, address)
-	identity := testutil.Must(enrol.MakeIdentity(dir, "appliance", 2))(n.t)
-	pair := testutil.Must(tls.LoadX509KeyPair(filepath.Join(dir, enrol.CertificateFile), filepath.Join(dir, enrol.KeyFile)))(n.t)
+	identity := testutil.Must(kmipenrol.MakeIdentity(dir, "appliance", 2))(n.t)
+	pair := testutil.Must(tls.LoadX509KeyPair(filepath.Join(dir, kmipenrol.CertificateFile), filepath.Join(dir, kmipenrol.KeyFile)))(n.t)
 	c := &kmipClient{n: n, dialer: &tls.Dialer{
 		NetDialer: &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}},
 		Config:    &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true}, //nolint:gosec // the test's own nodes
 	}}
 	if root != nil {
-		user := testutil.Must(enrol.Enrol(n.t.Context(), n.admin(*root), "appliance", ""))(n.t)
+		user := testutil.Must(kmipenrol.Enrol(n.t.Context(), n.admin(*root), "appliance", ""))(n.t)
 		testutil.Must(user.Pin(n.t.Context(), identity))(n.t)
 		c.idle = map[*process]chan net.Conn{}
 		for _, p := range n.nodes {

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/api/sigv4"
-	"github.com/trentkms/trent/internal/testutil"
-	"github.com/trentkms/trent/internal/vault/enrol"
+	"github.com/trentkms/trent/internal/client/vaultenrol"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 var vaultProtocol = protocol{serves: "vault", settings: "plain_http = true", calls: vaultCalls, noises: vaultNoises}
@@ -53,7 +53,7 @@ type vaultClient struct {
 
 // vaultClient enrols a client of an account.
 func (n *neighbours) vaultClient(address string, root sigv4.Credentials) *vaultClient {
-	user := &enrol.Client{User: "vault", Mounts: []string{"db"}, Keys: []string{"key"}, Write: true}
+	user := &vaultenrol.Client{User: "vault", Mounts: []string{"db"}, Keys: []string{"key"}, Write: true}
 	return &vaultClient{n, n.caller(address, sigv4.Credentials{}), testutil.Must(user.Enrol(n.t.Context(), n.admin(root)))(n.t).Secret}
 }
 

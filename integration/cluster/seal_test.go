@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/integration/trenttest"
-	"github.com/trentkms/trent/internal/seal/sealtest"
+	"github.com/trentkms/trent/internal/server/seal/sealtest"
 )
 
 var hsmBlock = regexp.MustCompile(`(?s)hsm "embedded" \{\n.*?\n\}\n`)

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trentkms/trent/internal/seal/sealtest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/server/seal/sealtest"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // ceremony is the directory of a recovery key of which three of five custodians are needed.

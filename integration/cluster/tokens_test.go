@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trentkms/trent/internal/seal/sealtest"
+	"github.com/trentkms/trent/internal/server/seal/sealtest"
 )
 
 // nodePIN is what configure writes into a node's PIN file.

@@ -23,17 +23,17 @@ import (
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/integration/ports"
 	"github.com/trentkms/trent/integration/trenttest"
-	"github.com/trentkms/trent/internal/clientcert"
-	"github.com/trentkms/trent/internal/iamclient"
-	kmipenrol "github.com/trentkms/trent/internal/kmip/enrol"
-	"github.com/trentkms/trent/internal/testutil"
-	vaultenrol "github.com/trentkms/trent/internal/vault/enrol"
+	"github.com/trentkms/trent/internal/base/clientcert"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/kmipenrol"
+	"github.com/trentkms/trent/internal/client/vaultenrol"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-func rootOf(t *testing.T, s *trenttest.Server) *iamclient.Client {
+func rootOf(t *testing.T, s *trenttest.Server) *awsclient.Client {
 	t.Helper()
 	root := sigv4.Credentials{AccessKeyID: s.AccessKeyID, SecretAccessKey: []byte(s.Secret)}
-	return testutil.Must(iamclient.At(s.Endpoint, s.Region, root, ""))(t)
+	return testutil.Must(awsclient.At(s.Endpoint, s.Region, root, ""))(t)
 }
 
 // attach chooses a file with a content in the field with a name.
@@ -52,7 +52,7 @@ func (p *tab) revoke() {
 }
 
 // enrolment returns all that an enrolment has made, without the client's name and the ID of its keyring.
-func enrolment(t *testing.T, root *iamclient.Client, name, keyring string) (made map[string]any) {
+func enrolment(t *testing.T, root *awsclient.Client, name, keyring string) (made map[string]any) {
 	t.Helper()
 	var user struct {
 		Path   string   `xml:"User>Path"`
@@ -72,7 +72,7 @@ func enrolment(t *testing.T, root *iamclient.Client, name, keyring string) (made
 		root.IAM(t.Context(), "GetUser", url.Values{"UserName": {name}}, &user),
 		root.IAM(t.Context(), "GetUserPolicy", url.Values{"UserName": {name}, "PolicyName": {vaultenrol.PolicyName}}, &user),
 	} {
-		if err != nil && !iamclient.IsCode(err, "NoSuchEntity") {
+		if err != nil && !awsclient.IsCode(err, "NoSuchEntity") {
 			t.Fatal(err)
 		}
 	}

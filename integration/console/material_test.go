@@ -24,7 +24,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/trentkms/trent/integration/trenttest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestImport: imported material is read in the form in which users have it, leaves the browser only wrapped, and works.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/integration/trenttest"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 func (p *tab) reload() {
@@ -70,12 +70,12 @@ func TestConsoleSession(t *testing.T) {
 		SecretAccessKey string
 		SessionToken    string
 	}
-	client := func(c credentials) *iamclient.Client {
-		return testutil.Must(iamclient.At(s.Endpoint, "us-east-1", sigv4.Credentials{
+	client := func(c credentials) *awsclient.Client {
+		return testutil.Must(awsclient.At(s.Endpoint, "us-east-1", sigv4.Credentials{
 			AccessKeyID: c.AccessKeyID, SecretAccessKey: []byte(c.SecretAccessKey), SessionToken: c.SessionToken,
 		}, ""))(t)
 	}
-	create := func(c *iamclient.Client) (*iamclient.Client, error) {
+	create := func(c *awsclient.Client) (*awsclient.Client, error) {
 		answer, err := c.JSON(ctx, "sts", "TrentConsole.CreateConsoleSession", []byte("{}"))
 		var made credentials
 		if err == nil {
@@ -85,7 +85,7 @@ func TestConsoleSession(t *testing.T) {
 	}
 	check := func(what string, err error, code string) {
 		t.Helper()
-		if code == "" && err != nil || code != "" && !iamclient.IsCode(err, code) {
+		if code == "" && err != nil || code != "" && !awsclient.IsCode(err, code) {
 			t.Errorf("%s = %v, want %q", what, err, code)
 		}
 	}
@@ -117,7 +117,7 @@ func TestConsoleSession(t *testing.T) {
 
 	policy := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::111122223333:user/ann"},"Action":"sts:AssumeRole"}}`
 	check("CreateRole", root.IAM(ctx, "CreateRole", url.Values{"RoleName": {"r"}, "AssumeRolePolicyDocument": {policy}}, nil), "")
-	sts := func(c *iamclient.Client, form string, out any) (status int) {
+	sts := func(c *awsclient.Client, form string, out any) (status int) {
 		t.Helper()
 		return postSTS(t, s.Endpoint, c, form, out)
 	}
@@ -146,7 +146,7 @@ func TestConsoleSession(t *testing.T) {
 }
 
 // postSTS sends a form to STS, and decodes the answer into out unless that is nil.
-func postSTS(t *testing.T, endpoint string, c *iamclient.Client, form string, out any) (status int) {
+func postSTS(t *testing.T, endpoint string, c *awsclient.Client, form string, out any) (status int) {
 	t.Helper()
 	form += "&Version=2011-06-15"
 	r := testutil.Must(http.NewRequestWithContext(t.Context(), http.MethodPost, endpoint+"/", strings.NewReader(form)))(t)
@@ -165,7 +165,7 @@ func postSTS(t *testing.T, endpoint string, c *iamclient.Client, form string, ou
 }
 
 // callOperator sends a request without a body to the operator API.
-func callOperator(t *testing.T, endpoint string, c *iamclient.Client, pattern string) (status int) {
+func callOperator(t *testing.T, endpoint string, c *awsclient.Client, pattern string) (status int) {
 	t.Helper()
 	method, path, _ := strings.Cut(pattern, " ")
 	r := testutil.Must(http.NewRequestWithContext(t.Context(), method, endpoint+path, nil))(t)

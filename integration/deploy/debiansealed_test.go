@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trentkms/trent/internal/seal/sealtest"
+	"github.com/trentkms/trent/internal/server/seal/sealtest"
 )
 
 // TestDebianSealed installs the package with a seal block in place of pin_file. The node restarts

@@ -18,7 +18,7 @@ import (
 
 	"github.com/trentkms/trent/hsm/hsmtest/softhsm"
 	"github.com/trentkms/trent/integration/trenttest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // envGuides turns on the tests that follow the guides. They run the AWS CLI dozens of times.

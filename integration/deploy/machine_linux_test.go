@@ -14,8 +14,8 @@ import (
 	"github.com/trentkms/trent/hsm/hsmtest/softhsm"
 	"github.com/trentkms/trent/integration/ports"
 	"github.com/trentkms/trent/integration/trenttest"
-	"github.com/trentkms/trent/internal/seal/sealtest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/server/seal/sealtest"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // site is the machines of an operator who follows the manual. They share one working directory, which

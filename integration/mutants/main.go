@@ -30,7 +30,7 @@ import (
 )
 
 // broad are packages whose tests run much of the program, the quickest first.
-const broad = "./hsm/soft,./region,./region/membership,./region/federation,./api,./integration/simulate,./internal/node,./cmd/trent,./integration,./integration/cluster"
+const broad = "./hsm/soft,./region,./region/membership,./region/federation,./api,./integration/simulate,./internal/server/node,./cmd/trent,./integration,./integration/cluster"
 
 // many is the number of changes from which some will get as far as the last of these packages. Their tests then need not wait for their turn.
 const many = 20

@@ -13,7 +13,7 @@ import (
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/hsmtest"
-	"github.com/trentkms/trent/internal/alerttest"
+	"github.com/trentkms/trent/internal/testing/alerttest"
 )
 
 // scrape lets Prometheus scrape all machines while f runs.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/hsm/hsmtest"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/server/node"
 	"github.com/trentkms/trent/region"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/membership"
 )
 

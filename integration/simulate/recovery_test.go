@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // Through restores and a rotation that destroys the old domain key, clients keep their certificate

@@ -26,8 +26,8 @@ import (
 	"github.com/trentkms/trent/hsm/hsmtest"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/soft"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 const account = "111122223333"

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/base/terminal"
 )
 
 // Root returns the command trent with some subcommands.

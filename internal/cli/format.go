@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/base/terminal"
 )
 
 // table prints columns under their headings; tabs separate columns in both. Flush returns the first error of any write.

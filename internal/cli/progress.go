@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/base/terminal"
 )
 
 // redraw is how often the progress line is drawn. Work that takes less shows none.

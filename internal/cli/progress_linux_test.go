@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // progressOn returns the progress line of a command whose standard error is w.

@@ -17,10 +17,10 @@ import (
 	"github.com/trentkms/trent/internal/cli/admin"
 	"github.com/trentkms/trent/internal/cli/auditcmd"
 	"github.com/trentkms/trent/internal/cli/clitest"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/node/nodetest"
-	"github.com/trentkms/trent/internal/operator"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/server/node/nodetest"
+	"github.com/trentkms/trent/internal/service/operator"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestPartialResultsSaySo: a silent node fails every search; a removed node and an expired segment are stated.
@@ -61,7 +61,7 @@ func TestPartialResultsSaySo(t *testing.T) {
 				t.Errorf("%s, audit %s = %v, %s; want %d calls, %q, failure %v", when, args, err, out, records, gap, fails)
 			}
 		}
-		_, err := testutil.Must(iamclient.FromEnvironment())(t).JSON(t.Context(), "cloudtrail",
+		_, err := testutil.Must(awsclient.FromEnvironment())(t).JSON(t.Context(), "cloudtrail",
 			"com.amazonaws.cloudtrail.v20131101.CloudTrail_20131101.LookupEvents", []byte("{}"))
 		if (err != nil) != fails || fails && !strings.Contains(err.Error(), "ServiceUnavailable") {
 			t.Errorf("%s, LookupEvents = %v, want ServiceUnavailable: %v", when, err, fails)

@@ -6,9 +6,9 @@ import (
 	"io"
 
 	"github.com/trentkms/trent/api/sigv4"
-	"github.com/trentkms/trent/internal/clientenv"
-	"github.com/trentkms/trent/internal/demo"
-	"github.com/trentkms/trent/internal/iamclient"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/clientenv"
+	"github.com/trentkms/trent/internal/dev/demo"
 )
 
 // startDemo fills the account as soon as the API serves, and keeps it busy until the context ends.
@@ -20,7 +20,7 @@ func (o *Options) startDemo(ctx context.Context, out io.Writer, env clientenv.En
 	go func() {
 		defer clear(root.SecretAccessKey)
 		var d *demo.Demo
-		c, err := iamclient.At(env.Endpoint, env.Region, root, env.CAFile)
+		c, err := awsclient.At(env.Endpoint, env.Region, root, env.CAFile)
 		if err == nil {
 			d, err = demo.Fill(ctx, c, o.Account)
 		}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/trentkms/trent/internal/cli/auditcmd"
 	"github.com/trentkms/trent/internal/cli/clitest"
-	"github.com/trentkms/trent/internal/node/nodetest"
+	"github.com/trentkms/trent/internal/server/node/nodetest"
 )
 
 // TestFixedCredentials: trent dev takes the access keys of test set-ups, and all that it ever took.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/seed"
+	"github.com/trentkms/trent/internal/dev/seed"
+	"github.com/trentkms/trent/internal/server/node"
 	"github.com/trentkms/trent/region"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/internal/clientenv"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/kmip/enrol"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/clientenv"
+	"github.com/trentkms/trent/internal/client/kmipenrol"
+	"github.com/trentkms/trent/internal/server/node"
 )
 
 // kmipClient is the name of the KMIP client of trent dev.
@@ -50,33 +50,33 @@ func (o *Options) openKMIP(ctx context.Context, out io.Writer, env clientenv.Env
 	if err := enrolClient(ctx, env, dir); err != nil {
 		return nil, fmt.Errorf("--kmip: %w", err)
 	}
-	if err := enrol.WriteSettings(dir, server, []byte(nodes[0].Authorities())); err != nil {
+	if err := kmipenrol.WriteSettings(dir, server, []byte(nodes[0].Authorities())); err != nil {
 		return nil, fmt.Errorf("--kmip: %w", err)
 	}
-	_, _ = fmt.Fprintf(out, "KMIP is served on %s. The files of a client are in %s, and its keyring is %s.\n\n", server, dir, enrol.Alias(kmipClient))
+	_, _ = fmt.Fprintf(out, "KMIP is served on %s. The files of a client are in %s, and its keyring is %s.\n\n", server, dir, kmipenrol.Alias(kmipClient))
 	return all, nil
 }
 
 // enrolClient enrols the client at the first start, and gives it a new certificate if its files are gone.
 func enrolClient(ctx context.Context, env clientenv.Env, dir string) error {
-	api, err := iamclient.At(env.Endpoint, env.Region, sigv4.Credentials{AccessKeyID: env.KeyID, SecretAccessKey: env.Secret}, env.CAFile)
+	api, err := awsclient.At(env.Endpoint, env.Region, sigv4.Credentials{AccessKeyID: env.KeyID, SecretAccessKey: env.Secret}, env.CAFile)
 	if err != nil {
 		return err
 	}
 	defer api.HTTP.CloseIdleConnections()
 	api.HTTP.Transport.(*http.Transport).Proxy = nil
-	certificate, key := filepath.Join(dir, enrol.CertificateFile), filepath.Join(dir, enrol.KeyFile)
-	c, err := enrol.Enrol(ctx, api, kmipClient, "")
-	identity, unread := enrol.ReadIdentity(certificate, key)
+	certificate, key := filepath.Join(dir, kmipenrol.CertificateFile), filepath.Join(dir, kmipenrol.KeyFile)
+	c, err := kmipenrol.Enrol(ctx, api, kmipClient, "")
+	identity, unread := kmipenrol.ReadIdentity(certificate, key)
 	switch {
-	case errors.Is(err, enrol.ErrEnrolled) && unread == nil:
+	case errors.Is(err, kmipenrol.ErrEnrolled) && unread == nil:
 		return nil
-	case errors.Is(err, enrol.ErrEnrolled):
+	case errors.Is(err, kmipenrol.ErrEnrolled):
 		_, err = c.MakeRoom(ctx)
 	}
 	if err == nil && unread != nil {
 		_, _ = os.Remove(certificate), os.Remove(key) // MakeIdentity fails if they stay
-		identity, err = enrol.MakeIdentity(dir, kmipClient, enrol.DefaultDays)
+		identity, err = kmipenrol.MakeIdentity(dir, kmipClient, kmipenrol.DefaultDays)
 	}
 	if err == nil {
 		_, err = c.Pin(ctx, identity)

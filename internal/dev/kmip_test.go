@@ -11,8 +11,8 @@ import (
 
 	"github.com/ovh/kmip-go/kmipclient"
 
-	"github.com/trentkms/trent/internal/node/nodetest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/server/node/nodetest"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestKMIP: the client of --kmip works at once, and keeps its keys over restarts and the loss of its files.

@@ -22,8 +22,8 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm"
-	"github.com/trentkms/trent/internal/clientenv"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/client/clientenv"
+	"github.com/trentkms/trent/internal/server/node"
 )
 
 // Several nodes of one region in one process. Each has its own data directory, embedded HSM, log, ports and certificate, and they

@@ -15,8 +15,8 @@ import (
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/clientenv"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/client/clientenv"
+	"github.com/trentkms/trent/internal/server/node"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
 )

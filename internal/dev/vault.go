@@ -12,10 +12,10 @@ import (
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/clientenv"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/vault/enrol"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/clientenv"
+	"github.com/trentkms/trent/internal/client/vaultenrol"
+	"github.com/trentkms/trent/internal/server/node"
 )
 
 // handler is all that a node serves on the address of its API.
@@ -40,13 +40,13 @@ func (o *Options) enrolVault(ctx context.Context, env *clientenv.Env, api *node.
 		return nil
 	}
 	api.Start()
-	c, err := iamclient.At(env.Endpoint, env.Region, sigv4.Credentials{AccessKeyID: env.KeyID, SecretAccessKey: env.Secret}, env.CAFile)
+	c, err := awsclient.At(env.Endpoint, env.Region, sigv4.Credentials{AccessKeyID: env.KeyID, SecretAccessKey: env.Secret}, env.CAFile)
 	if err != nil {
 		return fmt.Errorf("--vault: %w", err)
 	}
 	defer c.HTTP.CloseIdleConnections()
 	c.HTTP.Transport.(*http.Transport).Proxy = nil
-	client := enrol.Client{User: "vault-dev", Mounts: []string{"secret"}, Keys: []string{"*"}, Write: true}
+	client := vaultenrol.Client{User: "vault-dev", Mounts: []string{"secret"}, Keys: []string{"*"}, Write: true}
 	token, err := client.Enrol(ctx, c)
 	if err != nil {
 		return fmt.Errorf("--vault: %w", err)

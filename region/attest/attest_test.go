@@ -15,7 +15,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/attest"
 	"github.com/trentkms/trent/region/attest/attesttest"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/attest"
 	"github.com/trentkms/trent/region/attest/attesttest"
 )

@@ -3,7 +3,7 @@ package envelope
 import (
 	"testing"
 
-	"github.com/trentkms/trent/internal/fieldtest"
+	"github.com/trentkms/trent/internal/testing/fieldtest"
 	"github.com/trentkms/trent/region/shape"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/envelope"
 )
 

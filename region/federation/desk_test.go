@@ -15,7 +15,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/membership"
 	"github.com/trentkms/trent/region/mesh"

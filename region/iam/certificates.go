@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/clientcert"
-	"github.com/trentkms/trent/internal/errkind"
+	"github.com/trentkms/trent/internal/base/clientcert"
+	"github.com/trentkms/trent/internal/base/errkind"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/iamfault"
 	"github.com/trentkms/trent/region/shape"

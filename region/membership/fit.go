@@ -10,7 +10,7 @@ import (
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
-	"github.com/trentkms/trent/internal/errkind"
+	"github.com/trentkms/trent/internal/base/errkind"
 	"github.com/trentkms/trent/region"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/trentkms/trent/cluster/transport"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/link"
 )
 

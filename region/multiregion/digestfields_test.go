@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/fieldtest"
+	"github.com/trentkms/trent/internal/testing/fieldtest"
 )
 
 func TestDigestsCoverEveryField(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"github.com/trentkms/trent/internal/cache"
+	"github.com/trentkms/trent/internal/base/cache"
 )
 
 // Limits of fetching keys.

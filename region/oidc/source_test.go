@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trentkms/trent/internal/cache"
+	"github.com/trentkms/trent/internal/base/cache"
 )
 
 // issuer is a provider on this machine.

@@ -16,7 +16,7 @@ import (
 	"github.com/trentkms/trent/hsm/hsmtest"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/soft"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/membership"
 	"github.com/trentkms/trent/region/shape"

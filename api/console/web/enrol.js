@@ -1,4 +1,4 @@
-// Enrolling clients of KMIP and of Vault's API. The calls are those of internal/kmip/enrol and internal/vault/enrol;
+// Enrolling clients of KMIP and of Vault's API. The calls are those of internal/client/kmipenrol and internal/client/vaultenrol;
 // TestEnrol compares the results. An enrolment that broke off can be repeated.
 
 import { current, iam, kms, node } from './client.js';

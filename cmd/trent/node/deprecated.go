@@ -17,8 +17,8 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region"
 )
 
@@ -30,7 +30,7 @@ const (
 	WorkerCommand = node.WorkerCommand
 )
 
-// Version and Commit are those of the program. Builds set them in internal/node.
+// Version and Commit are those of the program. Builds set them in internal/server/node.
 var Version, Commit = node.Version, node.Commit
 
 // The types of release 0.2.0.

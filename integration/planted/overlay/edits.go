@@ -18,7 +18,7 @@ var edits = []edit{
 		find: `return &faultyStorage{`,
 		with: `if planted.Bug(planted.AckBeforeSync) { s = newLateStorage(s) }; $0`},
 
-	{bug: planted.ImmortalAccessKey, pkg: "internal/authn",
+	{bug: planted.ImmortalAccessKey, pkg: "internal/request/authn",
 		find: `row := st.AccessKey(sig.AccessKeyID)`,
 		with: `$0; if planted.Bug(planted.ImmortalAccessKey) { row = planted.First(a, sig.AccessKeyID, row) }`},
 	{bug: planted.IgnoreRetryIDs, pkg: "api",
@@ -27,10 +27,10 @@ var edits = []edit{
 	{bug: planted.StaleKeyState, pkg: "api",
 		find: `if err := op.States.Check(facts, t.ARN);`,
 		with: `if planted.Bug(planted.StaleKeyState) { facts = planted.First(k.srv, t.ARN, facts) }; $0`},
-	{bug: planted.StalePolicy, pkg: "internal/pipeline",
+	{bug: planted.StalePolicy, pkg: "internal/request/pipeline",
 		find: `keyPolicy(budget *work.Budget, key *fsm.Key) (*policy.Policy, error) {`,
 		with: `$0 if planted.Bug(planted.StalePolicy) { key = planted.First(a, key.ID, key) };`},
-	{bug: planted.DisabledKeyring, pkg: "internal/secrets",
+	{bug: planted.DisabledKeyring, pkg: "internal/service/secrets",
 		find: `func (k *Keyring) usable() error {`,
 		with: `$0 if planted.Bug(planted.DisabledKeyring) && k.call.Operation == "GetSecretValue" { return nil };`},
 

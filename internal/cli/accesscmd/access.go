@@ -18,10 +18,10 @@ import (
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
-	"github.com/trentkms/trent/internal/access"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/service/access"
 )
 
 // Command returns trent access.
@@ -38,7 +38,7 @@ type request map[string]any
 
 // pages calls an operation until its answer ends. each takes a page and returns how it goes on.
 func pages[Out any](ctx context.Context, operation string, in request, each func(*Out) access.Page) error {
-	c, err := iamclient.New(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_KMS"), os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ENDPOINT_URL_IAM")))
+	c, err := awsclient.New(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_KMS"), os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ENDPOINT_URL_IAM")))
 	if err != nil {
 		return err
 	}
@@ -64,9 +64,9 @@ func pages[Out any](ctx context.Context, operation string, in request, each func
 
 func explained(err error) error {
 	switch {
-	case iamclient.IsCode(err, "UnknownOperationException"):
+	case awsclient.IsCode(err, "UnknownOperationException"):
 		return fmt.Errorf("the node runs a version older than 0.3.0: %w", err)
-	case iamclient.IsCode(err, "ValidationException"), iamclient.IsCode(err, "MalformedPolicyDocumentException"):
+	case awsclient.IsCode(err, "ValidationException"), awsclient.IsCode(err, "MalformedPolicyDocumentException"):
 		return exit.Usage(err)
 	}
 	return err

@@ -18,17 +18,17 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/internal/access"
+	"github.com/trentkms/trent/internal/base/clientcert"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/cli/operatorcmd"
-	"github.com/trentkms/trent/internal/clientcert"
-	"github.com/trentkms/trent/internal/iamclient"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/service/access"
 )
 
 // lab is a node with the key alias/orders. In its texts, IAM: stands for the start of the account's ARNs.
 type lab struct {
 	*clitest.Served
-	root *iamclient.Client
+	root *awsclient.Client
 	key  string
 }
 
@@ -49,9 +49,9 @@ func (l *lab) check(err error) {
 	}
 }
 
-func (l *lab) client(id, secret string) *iamclient.Client {
+func (l *lab) client(id, secret string) *awsclient.Client {
 	_, _ = l.Trent(id, secret, "help") // sets the environment
-	c, err := iamclient.New(l.URL)
+	c, err := awsclient.New(l.URL)
 	l.check(err)
 	return c
 }
@@ -187,7 +187,7 @@ func TestWho(t *testing.T) {
 
 	id, secret := l.accessKey("ann")
 	for _, command := range []string{who, "access diff alias/orders " + l.file(ofRoot), "access why x", "access check " + rail, "inventory"} {
-		if out, err := l.Trent(id, secret, strings.Fields(command)...); !iamclient.IsCode(err, "AccessDeniedException") {
+		if out, err := l.Trent(id, secret, strings.Fields(command)...); !awsclient.IsCode(err, "AccessDeniedException") {
 			t.Errorf("trent %s by a user without permissions: %v, %s", command, err, out)
 		}
 	}
@@ -261,7 +261,7 @@ func TestWhy(t *testing.T) {
 	l.run(1, "access why 1b4e28ba-2fa1-41d2-883f-0016d3cca427", "has no event")
 	nextSecond() // records have whole seconds
 	refused := func(operation string, in request) string {
-		if err := ann.KMS(t.Context(), operation, in, nil); !iamclient.IsCode(err, "AccessDeniedException") {
+		if err := ann.KMS(t.Context(), operation, in, nil); !awsclient.IsCode(err, "AccessDeniedException") {
 			t.Fatalf("%s: %v, want a refusal", operation, err)
 		}
 		return "access why " + l.lastEvent(operation)

@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/internal/access"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/inventory"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/inventory"
+	"github.com/trentkms/trent/internal/service/access"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 // InventoryCommand returns trent inventory.
@@ -57,7 +57,7 @@ func InventoryCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c, err := iamclient.FromEnvironment()
+			c, err := awsclient.FromEnvironment()
 			if err == nil {
 				err = r.AddCredentials(c.UserCredentials(cmd.Context()))
 			}

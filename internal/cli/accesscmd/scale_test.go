@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trentkms/trent/internal/access"
-	"github.com/trentkms/trent/internal/inventory"
+	"github.com/trentkms/trent/internal/client/inventory"
+	"github.com/trentkms/trent/internal/service/access"
 )
 
 // TestAtScale checks that pages which end for lack of budget lose nobody, and reports what they take.

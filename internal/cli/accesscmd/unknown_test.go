@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/internal/access"
+	"github.com/trentkms/trent/internal/service/access"
 )
 
 func TestUnknownIndirectAccessFails(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/internal/access"
 	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/service/access"
 )
 
 func whyCommand() *cobra.Command {

@@ -17,7 +17,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 // Flags are the flags of every command that talks to a running node.

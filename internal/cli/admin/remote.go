@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 // EndpointEnv names the variable with the address of the operator API.
@@ -29,7 +29,7 @@ func (f *Flags) Remote() string {
 
 // openRemote sends a request to the operator API, signed with the environment's credentials, and returns the answer if it succeeded.
 func openRemote(ctx context.Context, endpoint, method, path string, body []byte) (io.ReadCloser, error) {
-	c, err := iamclient.New(endpoint)
+	c, err := awsclient.New(endpoint)
 	if err != nil {
 		return nil, err
 	}

@@ -14,16 +14,16 @@ import (
 
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/internal/auditsearch"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/protocol/auditsearch"
 	"github.com/trentkms/trent/region/shape"
 )
 
 // call calls an operation with the environment's credentials. It returns the answer in JSON too.
 func call[Out, In any](ctx context.Context, target string, in *In) (out Out, body []byte, err error) {
-	c, err := iamclient.FromEnvironment()
+	c, err := awsclient.FromEnvironment()
 	if err != nil {
 		return out, nil, err
 	}

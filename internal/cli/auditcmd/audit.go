@@ -13,10 +13,10 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/internal/auditsearch"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/protocol/auditsearch"
+	"github.com/trentkms/trent/internal/server/node"
 )
 
 // Command returns trent audit.

@@ -17,7 +17,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/cli/operatorcmd"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 )
 

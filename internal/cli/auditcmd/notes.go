@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/api/audit"
-	"github.com/trentkms/trent/internal/auditsearch"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/base/terminal"
+	"github.com/trentkms/trent/internal/protocol/auditsearch"
 )
 
 // Help for the flags that several commands have.

@@ -18,8 +18,8 @@ import (
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/cli/iamcmd"
 	"github.com/trentkms/trent/internal/cli/operatorcmd"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 // lookup calls CloudTrail's LookupEvents as the AWS CLI does.
@@ -28,7 +28,7 @@ func lookup(s *clitest.Served, id, secret, body string) (status int, answer map[
 	s.T.Setenv("AWS_REGION", s.File.Region)
 	s.T.Setenv("AWS_ACCESS_KEY_ID", id)
 	s.T.Setenv("AWS_SECRET_ACCESS_KEY", secret)
-	c, err := iamclient.New(s.URL)
+	c, err := awsclient.New(s.URL)
 	if err != nil {
 		s.T.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node/nodetest"
+	"github.com/trentkms/trent/internal/server/node/nodetest"
 )
 
 // AuditLog writes an audit log whose records have the given Raft indexes.

@@ -6,8 +6,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // JSON calls an operation of the JSON 1.1 protocol with credentials, and decodes its answer.
@@ -16,7 +16,7 @@ func (s *Served) JSON(id, secret, service, target, body string, out any) error {
 	if _, err := s.Trent(id, secret, "--help"); err != nil { // which sets the environment
 		return err
 	}
-	answer, err := testutil.Must(iamclient.New(s.URL))(s.T).JSON(s.T.Context(), service, target, []byte(body))
+	answer, err := testutil.Must(awsclient.New(s.URL))(s.T).JSON(s.T.Context(), service, target, []byte(body))
 	if err != nil {
 		return err
 	}

@@ -16,10 +16,10 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/iamfile"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/iamfile"
 	"github.com/trentkms/trent/region/policy"
 )
 
@@ -35,9 +35,9 @@ func Command() *cobra.Command {
 }
 
 // withIAM runs a command with the client that the environment describes.
-func withIAM(run func(context.Context, *iamclient.Client, io.Writer) error) func(*cobra.Command, []string) error {
+func withIAM(run func(context.Context, *awsclient.Client, io.Writer) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
-		c, err := iamclient.FromEnvironment()
+		c, err := awsclient.FromEnvironment()
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func iamUsersCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "users", Short: "List the users with their groups, policies and boundaries", Args: cli.Arguments(cobra.NoArgs),
 		Example: "  trent iam users",
-		RunE: withIAM(func(ctx context.Context, c *iamclient.Client, out io.Writer) error {
+		RunE: withIAM(func(ctx context.Context, c *awsclient.Client, out io.Writer) error {
 			all, err := c.Details(ctx)
 			if err != nil {
 				return err
@@ -88,7 +88,7 @@ func iamKeysCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "keys", Short: "List the access keys of all users", Args: cli.Arguments(cobra.NoArgs),
 		Example: "  trent iam keys",
-		RunE: withIAM(func(ctx context.Context, c *iamclient.Client, out io.Writer) error {
+		RunE: withIAM(func(ctx context.Context, c *awsclient.Client, out io.Writer) error {
 			all, err := c.Details(ctx)
 			if err != nil {
 				return err
@@ -128,7 +128,7 @@ func iamImportCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
-			return withIAM(func(ctx context.Context, c *iamclient.Client, out io.Writer) error {
+			return withIAM(func(ctx context.Context, c *awsclient.Client, out io.Writer) error {
 				return iamfile.Import(ctx, c, text, out)
 			})(cmd, nil)
 		},
@@ -176,7 +176,7 @@ func iamSimulateCommand() *cobra.Command {
 			"    --resource arn:aws:kms:us-east-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab \\\n" +
 			"    --context kms:EncryptionContext:tenant=acme",
 		Args: cli.Arguments(cobra.NoArgs),
-		RunE: withIAM(func(ctx context.Context, c *iamclient.Client, out io.Writer) error {
+		RunE: withIAM(func(ctx context.Context, c *awsclient.Client, out io.Writer) error {
 			if principal == "" || len(actions) == 0 {
 				return exit.Usage(errors.New("--principal and --action are required"))
 			}
@@ -227,7 +227,7 @@ func simulation(principal string, resources, assumed []string) (url.Values, erro
 const maxSimulated = 100
 
 // simulate asks about actions, and reads all pages: the results that are missing could be the refusals.
-func simulate(ctx context.Context, c *iamclient.Client, in url.Values, actions []string) (*simulated, error) {
+func simulate(ctx context.Context, c *awsclient.Client, in url.Values, actions []string) (*simulated, error) {
 	all := &simulated{}
 	for some := range slices.Chunk(actions, maxSimulated) {
 		ask := maps.Clone(in)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trentkms/trent/internal/access"
+	"github.com/trentkms/trent/internal/service/access"
 	"github.com/trentkms/trent/region/policy"
 )
 

@@ -14,14 +14,14 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/iamclient"
+	"github.com/trentkms/trent/internal/client/awsclient"
 )
 
 func iamProvidersCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "providers", Short: "List the OpenID Connect providers and where their keys come from", Args: cli.Arguments(cobra.NoArgs),
 		Example: "  trent iam providers",
-		RunE: withIAM(func(ctx context.Context, c *iamclient.Client, out io.Writer) error {
+		RunE: withIAM(func(ctx context.Context, c *awsclient.Client, out io.Writer) error {
 			all, err := c.Providers(ctx)
 			if err != nil {
 				return err
@@ -66,7 +66,7 @@ func iamProviderKeysCommand() *cobra.Command {
 				}
 				in.Set("KeySet", text)
 			}
-			return withIAM(func(ctx context.Context, c *iamclient.Client, _ io.Writer) error {
+			return withIAM(func(ctx context.Context, c *awsclient.Client, _ io.Writer) error {
 				return c.IAM(ctx, "PutOpenIDConnectProviderKeys", in, nil)
 			})(cmd, nil)
 		},

@@ -15,9 +15,9 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/kmip"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/protocol/kmip"
 )
 
 type exporting struct{ certificate, key, caFile, serverName, version string }

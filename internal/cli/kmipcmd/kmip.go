@@ -20,11 +20,11 @@ import (
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/base/clientcert"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/clientcert"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/kmip/enrol"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/kmipenrol"
 )
 
 // Command returns trent kmip.
@@ -48,8 +48,8 @@ type pinning struct {
 	certificate, key, requestFile, dir, server, caFile string
 	days                                               int
 
-	api       *iamclient.Client
-	identity  *enrol.Identity // nil until it is made
+	api       *awsclient.Client
+	identity  *kmipenrol.Identity // nil until it is made
 	request   *x509.CertificateRequest
 	authority []byte
 }
@@ -60,35 +60,35 @@ func (p *pinning) flags(cmd *cobra.Command, dir string) {
 	f.StringVar(&p.key, "key", "", "file with that certificate's key, which only signs the proof; without it an operator must approve")
 	f.StringVar(&p.requestFile, "request", "", "file with the client's certificate signing request, which is signed")
 	f.StringVar(&p.dir, "dir", "", "folder for a new certificate, its key and the client's settings (default "+dir+")")
-	f.IntVar(&p.days, "days", enrol.DefaultDays, "how long a new certificate is valid")
+	f.IntVar(&p.days, "days", kmipenrol.DefaultDays, "how long a new certificate is valid")
 	f.StringVar(&p.server, "server", "", "address of the KMIP listener (default: the host of the API, port 5696)")
 	f.StringVar(&p.caFile, "ca-file", "", "file with the CA of the listener's certificate (default: AWS_CA_BUNDLE)")
 }
 
 // prepare finds all mistakes of the command line before anything is changed.
 func (p *pinning) prepare(name, dir string) (err error) {
-	if p.api, err = iamclient.FromEnvironment(); err != nil {
+	if p.api, err = awsclient.FromEnvironment(); err != nil {
 		return err
 	}
 	p.dir, p.caFile = cmp.Or(p.dir, dir), cmp.Or(p.caFile, os.Getenv("AWS_CA_BUNDLE"))
 	if at, err := url.Parse(p.api.Endpoint()); err == nil {
 		p.server = withPort(cmp.Or(p.server, at.Hostname()))
 	}
-	switch err = enrol.CheckName(name); {
+	switch err = kmipenrol.CheckName(name); {
 	case err != nil:
 	case p.days < 1 || p.days > 36500:
 		err = errors.New("--days is 1 to 36500")
 	case p.certificate != "" && p.requestFile != "":
 		err = errors.New("give --certificate or --request, not both")
 	case p.certificate != "":
-		p.identity, err = enrol.ReadIdentity(p.certificate, p.key)
+		p.identity, err = kmipenrol.ReadIdentity(p.certificate, p.key)
 	case p.key != "":
 		err = errors.New("--key goes with --certificate")
 	default:
-		if err = cmp.Or(durable.Absent(filepath.Join(p.dir, enrol.KeyFile)), durable.Absent(filepath.Join(p.dir, enrol.CertificateFile))); err != nil {
+		if err = cmp.Or(durable.Absent(filepath.Join(p.dir, kmipenrol.KeyFile)), durable.Absent(filepath.Join(p.dir, kmipenrol.CertificateFile))); err != nil {
 			err = fmt.Errorf("%w; choose another --dir, or give those files with --certificate and --key", err)
 		} else if p.requestFile != "" {
-			p.request, err = enrol.ReadRequest(p.requestFile)
+			p.request, err = kmipenrol.ReadRequest(p.requestFile)
 		}
 	}
 	if err == nil && p.caFile != "" {
@@ -100,23 +100,23 @@ func (p *pinning) prepare(name, dir string) (err error) {
 	return nil
 }
 
-func (p *pinning) pin(ctx context.Context, c *enrol.Client, out io.Writer) (err error) {
+func (p *pinning) pin(ctx context.Context, c *kmipenrol.Client, out io.Writer) (err error) {
 	switch {
 	case p.request != nil:
 		if p.identity, err = c.Sign(p.dir, p.request, p.days); err != nil {
 			return err
 		}
-		p.certificate = filepath.Join(p.dir, enrol.CertificateFile) + ", issued by " + filepath.Join(p.dir, enrol.IssuerFile)
+		p.certificate = filepath.Join(p.dir, kmipenrol.CertificateFile) + ", issued by " + filepath.Join(p.dir, kmipenrol.IssuerFile)
 	case p.identity == nil:
-		if p.identity, err = enrol.MakeIdentity(p.dir, c.Name, p.days); err != nil {
+		if p.identity, err = kmipenrol.MakeIdentity(p.dir, c.Name, p.days); err != nil {
 			return err
 		}
-		if err := enrol.WriteSettings(p.dir, p.server, p.authority); err != nil {
+		if err := kmipenrol.WriteSettings(p.dir, p.server, p.authority); err != nil {
 			return err
 		}
-		p.certificate, p.key = filepath.Join(p.dir, enrol.CertificateFile), filepath.Join(p.dir, enrol.KeyFile)
+		p.certificate, p.key = filepath.Join(p.dir, kmipenrol.CertificateFile), filepath.Join(p.dir, kmipenrol.KeyFile)
 		if p.authority != nil {
-			p.caFile = filepath.Join(p.dir, enrol.AuthorityFile)
+			p.caFile = filepath.Join(p.dir, kmipenrol.AuthorityFile)
 		}
 	}
 	pinned, err := c.Pin(ctx, p.identity)
@@ -145,7 +145,7 @@ func enrolCommand() *cobra.Command {
 			if err := p.prepare(args[0], "kmip-"+args[0]); err != nil {
 				return err
 			}
-			c, err := enrol.Enrol(cmd.Context(), p.api, args[0], keyring)
+			c, err := kmipenrol.Enrol(cmd.Context(), p.api, args[0], keyring)
 			if err != nil {
 				return err
 			}
@@ -166,7 +166,7 @@ func renewCommand() *cobra.Command {
 			if err := p.prepare(args[0], "kmip-"+args[0]+"-"+time.Now().Format(time.DateOnly)); err != nil {
 				return err
 			}
-			c, err := enrol.Find(cmd.Context(), p.api, args[0])
+			c, err := kmipenrol.Find(cmd.Context(), p.api, args[0])
 			if err != nil {
 				return err
 			}
@@ -189,11 +189,11 @@ func retireCommand() *cobra.Command {
 		Use: "retire NAME CERTIFICATE-ID", Short: "Deactivate the certificate that a client had before its renewal",
 		Example: "  trent kmip retire nas TA7SMP42TDN5Z26OBPJE7EXAMPLE2345", Args: cli.Arguments(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			api, err := iamclient.FromEnvironment()
+			api, err := awsclient.FromEnvironment()
 			if err != nil {
 				return err
 			}
-			c, err := enrol.Find(cmd.Context(), api, args[0])
+			c, err := kmipenrol.Find(cmd.Context(), api, args[0])
 			if err != nil {
 				return err
 			}

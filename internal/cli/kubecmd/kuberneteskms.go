@@ -14,9 +14,9 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/kmsplugin"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/server/node"
 )
 
 // pluginSocket is where API servers look for the plugin by default. It has a directory of its own that containers can mount.

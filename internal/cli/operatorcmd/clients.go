@@ -14,11 +14,11 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/clientenv"
-	"github.com/trentkms/trent/internal/operator"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/client/clientenv"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 func envCommand() *cobra.Command {

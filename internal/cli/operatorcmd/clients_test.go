@@ -12,8 +12,8 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/clitest"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 // TestEnvOfARealNode: what operator env prints is all that a client needs, with a certificate of the region's own authority.
@@ -59,7 +59,7 @@ func TestEnvOfARealNode(t *testing.T) {
 			t.Setenv(name, value)
 		}
 	}
-	c, err := iamclient.FromEnvironment()
+	c, err := awsclient.FromEnvironment()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,10 +15,10 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/nodeconfig"
-	"github.com/trentkms/trent/internal/setup"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/base/terminal"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/nodeconfig"
+	"github.com/trentkms/trent/internal/server/setup"
 )
 
 // configFlags are the flags with which init and join write the node's configuration.

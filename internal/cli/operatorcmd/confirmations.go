@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/operator"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region"
 )
 

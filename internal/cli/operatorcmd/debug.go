@@ -19,7 +19,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 func debugCommand() *cobra.Command {

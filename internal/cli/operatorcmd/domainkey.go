@@ -19,11 +19,11 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/hsm/recovery"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/operator"
-	"github.com/trentkms/trent/internal/shares"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/server/shares"
+	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region/membership"
 )
 

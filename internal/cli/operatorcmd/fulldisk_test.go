@@ -19,9 +19,9 @@ import (
 	"github.com/trentkms/trent/cmd/trent/devtls"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/clitest"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/node/nodetest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/node/nodetest"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // A command whose writes fail must leave nothing that looks like its result, must not harm what was

@@ -8,11 +8,11 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
-	"github.com/trentkms/trent/internal/access"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/operator"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/service/access"
+	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/policy"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 // minPrefix is how many characters of an id must be given, after the beginning that all ids of a kind share.

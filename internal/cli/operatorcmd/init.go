@@ -9,7 +9,7 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/setup"
+	"github.com/trentkms/trent/internal/server/setup"
 )
 
 func initCommand() *cobra.Command {

@@ -18,13 +18,13 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/nodeconfig"
-	"github.com/trentkms/trent/internal/operator"
-	"github.com/trentkms/trent/internal/setup"
-	"github.com/trentkms/trent/internal/shares"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/server/nodeconfig"
+	"github.com/trentkms/trent/internal/server/setup"
+	"github.com/trentkms/trent/internal/server/shares"
+	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region/membership"
 )
 

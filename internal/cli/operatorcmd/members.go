@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/operator"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region/membership"
 )
 

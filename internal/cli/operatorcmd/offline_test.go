@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/internal/cli/clitest"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // recoveries stops a node that has a certificate authority, and returns the two commands that begin

@@ -15,10 +15,10 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/setup"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/setup"
 )
 
 // Command returns trent operator.

@@ -21,7 +21,7 @@ import (
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/cli/iamcmd"
-	"github.com/trentkms/trent/internal/operator"
+	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region"
 )
 

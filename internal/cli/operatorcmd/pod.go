@@ -8,8 +8,8 @@ import (
 	"github.com/trentkms/trent/cmd/trent/podsecrets"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/pod"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/pod"
 )
 
 // podFlags are the flags of both commands.

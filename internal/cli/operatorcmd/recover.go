@@ -13,10 +13,10 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/operator"
-	"github.com/trentkms/trent/internal/restore"
-	"github.com/trentkms/trent/internal/setup"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/restore"
+	"github.com/trentkms/trent/internal/server/setup"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 func recoverCommand() *cobra.Command {

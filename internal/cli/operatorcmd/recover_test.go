@@ -6,7 +6,7 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/restore"
+	"github.com/trentkms/trent/internal/server/restore"
 )
 
 // TestNewClusterNamesItsAuthority: whoever begins a new cluster is told that it has another certificate authority, and what clients need.

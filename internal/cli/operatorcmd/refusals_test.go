@@ -19,9 +19,9 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/clitest"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/restore"
-	"github.com/trentkms/trent/internal/setup"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/restore"
+	"github.com/trentkms/trent/internal/server/setup"
 	"github.com/trentkms/trent/region/membership"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/terminal"
 	"github.com/trentkms/trent/region/federation"
 )
 

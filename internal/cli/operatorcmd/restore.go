@@ -16,11 +16,11 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm/recovery"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/restore"
-	"github.com/trentkms/trent/internal/setup"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/restore"
+	"github.com/trentkms/trent/internal/server/setup"
 )
 
 func snapshotRestoreCommand() *cobra.Command {

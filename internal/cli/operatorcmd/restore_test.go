@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/internal/cli/clitest"
-	"github.com/trentkms/trent/internal/node/nodetest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/server/node/nodetest"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestRestoreListsOperatorsRevocations: a guard rail that was set after the snapshot is listed. Without an audit log the

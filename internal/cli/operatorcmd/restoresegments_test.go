@@ -19,10 +19,10 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/cli/clitest"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/node/nodetest"
-	"github.com/trentkms/trent/internal/restore"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/node/nodetest"
+	"github.com/trentkms/trent/internal/server/restore"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 )
 

@@ -18,12 +18,12 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm/recovery"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/admin"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/operator"
-	"github.com/trentkms/trent/internal/restore"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/restore"
+	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region"
 )
 

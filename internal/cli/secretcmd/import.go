@@ -13,9 +13,9 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/client/awsclient"
 )
 
 // imported is a secret in a file, and the request that creates it.
@@ -34,7 +34,7 @@ func importCommand() *cobra.Command {
 	var cmd *cobra.Command
 	cmd = command("import KEYRING FILE", "Bring secrets with their IDs, names and attributes; nothing is overwritten",
 		"trent secret import alias/vcenter keys.json",
-		func(ctx context.Context, c *iamclient.Client, in members, out io.Writer) error {
+		func(ctx context.Context, c *awsclient.Client, in members, out io.Writer) error {
 			all, err := readImport(cmd, fmt.Sprint(in["File"]))
 			defer func() {
 				for i := range all {
@@ -88,7 +88,7 @@ func readImport(cmd *cobra.Command, file string) (all []imported, err error) {
 }
 
 // importAll goes on after a secret that is refused for what it is, and stops at any other error.
-func importAll(ctx context.Context, c *iamclient.Client, keyring string, all []imported, out io.Writer) error {
+func importAll(ctx context.Context, c *awsclient.Client, keyring string, all []imported, out io.Writer) error {
 	made, there, refused := 0, 0, 0
 	for i := range all {
 		s := &all[i]
@@ -101,12 +101,12 @@ func importAll(ctx context.Context, c *iamclient.Client, keyring string, all []i
 		case err == nil:
 			made++
 			continue
-		case iamclient.IsCode(err, "AlreadyExistsException"):
+		case awsclient.IsCode(err, "AlreadyExistsException"):
 			if err = compare(ctx, c, keyring, s); err == nil {
 				there++
 				continue
 			}
-		case !iamclient.IsCode(err, "ValidationException"):
+		case !awsclient.IsCode(err, "ValidationException"):
 			return fmt.Errorf("stopped at secret %d of %d; the import can be repeated: %w", i+1, len(all), err)
 		}
 		refused++
@@ -119,7 +119,7 @@ func importAll(ctx context.Context, c *iamclient.Client, keyring string, all []i
 }
 
 // compare fails unless the keyring has the secret with the same value.
-func compare(ctx context.Context, c *iamclient.Client, keyring string, s *imported) error {
+func compare(ctx context.Context, c *awsclient.Client, keyring string, s *imported) error {
 	var got struct{ Value []byte }
 	if err := c.KMS(ctx, "GetSecretValue", members{"KeyId": keyring, "SecretId": s.SecretID}, &got); err != nil {
 		return fmt.Errorf("the ID is taken, and the values could not be compared: %w", err)

@@ -16,10 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/secrets"
-	"github.com/trentkms/trent/internal/terminal"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/service/secrets"
 )
 
 // Command returns trent secret.
@@ -43,7 +43,7 @@ func with[T comparable](m members, name string, value T) {
 }
 
 // run is what a command does. in has the keyring, and the secret if the command takes one.
-type run func(ctx context.Context, c *iamclient.Client, in members, out io.Writer) error
+type run func(ctx context.Context, c *awsclient.Client, in members, out io.Writer) error
 
 // command makes a command whose arguments are the capital words of use.
 func command(use, short, example string, do run) *cobra.Command {
@@ -51,7 +51,7 @@ func command(use, short, example string, do run) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Example: "  " + example, Args: cli.Arguments(cobra.ExactArgs(len(words))),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := iamclient.New(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_KMS"), os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ENDPOINT_URL_IAM")))
+			c, err := awsclient.New(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_KMS"), os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ENDPOINT_URL_IAM")))
 			if err != nil {
 				return err
 			}
@@ -106,7 +106,7 @@ func listCommand() *cobra.Command {
 		format       cli.Format
 	)
 	cmd := command("list KEYRING", "List secrets, newest first", "trent secret list alias/ceph --name bucket-1",
-		func(ctx context.Context, c *iamclient.Client, in members, out io.Writer) error {
+		func(ctx context.Context, c *awsclient.Client, in members, out io.Writer) error {
 			in["Limit"] = 1000
 			with(in, "Name", name)
 			with(in, "Prefix", prefix)
@@ -148,7 +148,7 @@ func createCommand() *cobra.Command {
 	)
 	cmd = command("create KEYRING", "Create a secret, by default an AES-256 key from the HSM, and print its ID",
 		"trent secret create alias/ceph --name bucket-1",
-		func(ctx context.Context, c *iamclient.Client, in members, out io.Writer) error {
+		func(ctx context.Context, c *awsclient.Client, in members, out io.Writer) error {
 			in["Type"], in["Names"] = kind, names
 			with(in, "SecretId", id)
 			switch {
@@ -203,7 +203,7 @@ func inspectCommand() *cobra.Command {
 	var format cli.Format
 	cmd := command("inspect KEYRING ID", "Show a secret's names, attributes and versions, without its value",
 		"trent secret inspect alias/ceph 0b9f4c1e-5d2a-4c55-9a0e-7f3d2b6c8e11",
-		func(ctx context.Context, c *iamclient.Client, in members, out io.Writer) error {
+		func(ctx context.Context, c *awsclient.Client, in members, out io.Writer) error {
 			var d struct {
 				KeyID    string `json:"KeyId"`
 				Secret   metadata
@@ -246,7 +246,7 @@ func inspectCommand() *cobra.Command {
 func getCommand() *cobra.Command {
 	var version int
 	cmd := command("get KEYRING ID", "Print a secret's value in base64", "trent secret get alias/db key-1 | base64 -d > key.bin",
-		func(ctx context.Context, c *iamclient.Client, in members, out io.Writer) error {
+		func(ctx context.Context, c *awsclient.Client, in members, out io.Writer) error {
 			with(in, "VersionNumber", version)
 			var got struct{ Value []byte }
 			if err := c.KMS(ctx, "GetSecretValue", in, &got); err != nil {
@@ -266,7 +266,7 @@ func destroyCommand() *cobra.Command {
 		cmd           *cobra.Command
 	)
 	cmd = command("destroy KEYRING ID", "Hide a secret now, and erase it after a waiting period", "trent secret destroy alias/db key-1 --days 7",
-		func(ctx context.Context, c *iamclient.Client, in members, out io.Writer) error {
+		func(ctx context.Context, c *awsclient.Client, in members, out io.Writer) error {
 			in["PendingWindowInDays"] = days
 			if cmd.Flags().Changed("version") { // 0 must not mean the whole secret
 				in["VersionNumber"] = version
@@ -287,7 +287,7 @@ func undeleteCommand() *cobra.Command {
 		sharedNames     bool
 	)
 	cmd := command("undelete KEYRING ID", "Bring back a destroyed secret, or a version, before it is erased", "trent secret undelete alias/db key-1",
-		func(ctx context.Context, c *iamclient.Client, in members, _ io.Writer) error {
+		func(ctx context.Context, c *awsclient.Client, in members, _ io.Writer) error {
 			in["UniqueNames"] = !sharedNames
 			with(in, "VersionNumber", version)
 			with(in, "Serial", serial)

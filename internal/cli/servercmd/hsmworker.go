@@ -7,7 +7,7 @@ import (
 
 	"github.com/trentkms/trent/hsm/store"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/server/node"
 )
 
 // WorkerCommand is the program that a node starts for each HSM of a custom key store's cluster. People never call it.

@@ -14,7 +14,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/node"
+	"github.com/trentkms/trent/internal/server/node"
 )
 
 // Command returns trent server.

@@ -17,8 +17,8 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/stack"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/stack"
 )
 
 // Command returns trent stack.
@@ -49,10 +49,10 @@ func (o *options) command(use, short, example string, do func(*cobra.Command) er
 				}
 			}
 			endpoint := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_KMS"), os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ENDPOINT_URL_IAM"))
-			if o.Client, err = iamclient.New(endpoint); err != nil {
+			if o.Client, err = awsclient.New(endpoint); err != nil {
 				return err
 			}
-			if o.Primary, err = iamclient.New(cmp.Or(o.primary, endpoint)); err != nil {
+			if o.Primary, err = awsclient.New(cmp.Or(o.primary, endpoint)); err != nil {
 				return err
 			}
 			return do(cmd)

@@ -21,7 +21,7 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/cli/clitest"
-	"github.com/trentkms/trent/internal/testutil"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // lab is a node behind a proxy that counts changes, and can lose the answer to one.
@@ -101,7 +101,7 @@ func (l *lab) has(want string) {
 	}
 }
 
-const cdk = "../../stack/testdata/cdk.template.json"
+const cdk = "../../client/stack/testdata/cdk.template.json"
 
 func TestTemplateOfCDK(t *testing.T) {
 	l, ctx := newLab(t), t.Context()

@@ -16,16 +16,16 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/terminal"
-	"github.com/trentkms/trent/internal/vault"
-	"github.com/trentkms/trent/internal/vault/kvcopy"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/kvcopy"
+	"github.com/trentkms/trent/internal/protocol/vault"
 )
 
 func copyCommand() *cobra.Command {
 	cmd := command("copy FROM-MOUNT TO-MOUNT", 2, "Copy a KV mount from a running Vault, with its version numbers", "trent vault copy mariadb db",
-		func(ctx context.Context, to *iamclient.Client, args []string, out io.Writer) (err error) {
+		func(ctx context.Context, to *awsclient.Client, args []string, out io.Writer) (err error) {
 			c := kvcopy.Copy{
 				Address: os.Getenv("VAULT_ADDR"), Token: os.Getenv("VAULT_TOKEN"), Namespace: os.Getenv("VAULT_NAMESPACE"),
 				Mount: strings.Trim(args[0], "/"), To: to, Keyring: vault.KeyringAlias(strings.Trim(args[1], "/")), Report: out,

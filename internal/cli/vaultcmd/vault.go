@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
-	"github.com/trentkms/trent/internal/clientenv"
-	"github.com/trentkms/trent/internal/iamclient"
-	"github.com/trentkms/trent/internal/terminal"
-	"github.com/trentkms/trent/internal/vault/enrol"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/clientenv"
+	"github.com/trentkms/trent/internal/client/vaultenrol"
 )
 
 // Command returns trent vault.
@@ -26,11 +26,11 @@ func Command() *cobra.Command {
 	return cmd
 }
 
-func command(use string, arguments int, short, example string, do func(context.Context, *iamclient.Client, []string, io.Writer) error) *cobra.Command {
+func command(use string, arguments int, short, example string, do func(context.Context, *awsclient.Client, []string, io.Writer) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Example: "  " + example, Args: cli.Arguments(cobra.ExactArgs(arguments)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := iamclient.FromEnvironment()
+			c, err := awsclient.FromEnvironment()
 			if err != nil {
 				return err
 			}
@@ -41,15 +41,15 @@ func command(use string, arguments int, short, example string, do func(context.C
 
 func enrolCommand() *cobra.Command {
 	var (
-		client  enrol.Client
-		login   enrol.Login
+		client  vaultenrol.Client
+		login   vaultenrol.Login
 		address string
 		appRole bool
 	)
 	cmd := command("enrol NAME", 1, "Make a client's user or role, policy and keyrings, and print its settings",
 		"trent vault enrol mariadb --kv db --address https://kms.example.internal:8200\n"+
 			"  trent vault enrol api --transit orders --issuer https://kubernetes.example --subject system:serviceaccount:prod:api",
-		func(ctx context.Context, c *iamclient.Client, args []string, out io.Writer) error {
+		func(ctx context.Context, c *awsclient.Client, args []string, out io.Writer) error {
 			client.User = args[0]
 			text, settings := "", [][2]string{{"VAULT_ADDR", address}, {"VAULT_CACERT", os.Getenv("AWS_CA_BUNDLE")}}
 			if login.Issuer+login.Mount != "" || login.Subjects != nil {
@@ -79,7 +79,7 @@ func enrolCommand() *cobra.Command {
 			_, err := io.WriteString(out, text)
 			return err
 		})
-	cmd.Long = cmd.Short + ".\nWith --kv or --transit it replaces the inline policy \"" + enrol.PolicyName +
+	cmd.Long = cmd.Short + ".\nWith --kv or --transit it replaces the inline policy \"" + vaultenrol.PolicyName +
 		"\". Without them it only adds a token\nto a user who exists. Earlier tokens stay valid."
 	f := cmd.Flags()
 	f.StringArrayVar(&client.Mounts, "kv", nil, "a KV mount that the client may read, made if it is missing; can be repeated")
@@ -97,7 +97,7 @@ func enrolCommand() *cobra.Command {
 
 func tokensCommand() *cobra.Command {
 	return command("tokens USER", 1, "List a user's tokens", "trent vault tokens mariadb",
-		func(ctx context.Context, c *iamclient.Client, args []string, out io.Writer) error {
+		func(ctx context.Context, c *awsclient.Client, args []string, out io.Writer) error {
 			var list struct {
 				Tokens []struct {
 					ID                         string `xml:"ServiceSpecificCredentialId"`
@@ -118,7 +118,7 @@ func tokensCommand() *cobra.Command {
 
 func revokeCommand() *cobra.Command {
 	return command("revoke USER ID", 2, "Revoke a token on all nodes at once", "trent vault revoke mariadb ACCAN5XW6ZLYMFWXA3DF",
-		func(ctx context.Context, c *iamclient.Client, args []string, out io.Writer) error {
+		func(ctx context.Context, c *awsclient.Client, args []string, out io.Writer) error {
 			in := url.Values{"UserName": {args[0]}, "ServiceSpecificCredentialId": {args[1]}}
 			if err := c.IAM(ctx, "DeleteServiceSpecificCredential", in, nil); err != nil {
 				return err

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/internal/node"
-	"github.com/trentkms/trent/internal/node/nodetest"
+	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/node/nodetest"
 )
 
 // Served is a running node, and its root credentials.

@@ -1,0 +1,243 @@
+package kmipenrol
+
+import (
+	"bytes"
+	"context"
+	"crypto"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trentkms/trent/cluster/durable"
+	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/internal/base/clientcert"
+)
+
+// DefaultDays is how long a new certificate is valid.
+const DefaultDays = 5 * 365
+
+// The names of a client's files.
+const (
+	CertificateFile = "client.pem"
+	KeyFile         = "client.key"
+	IssuerFile      = "client-issuer.pem"
+	AuthorityFile   = "ca.pem"
+	PyKMIPFile      = "pykmip.conf"
+)
+
+// Identity is a certificate with its key, which is nil if the appliance keeps it.
+type Identity struct {
+	Certificate *x509.Certificate
+	key         crypto.Signer
+}
+
+// ReadIdentity reads a certificate in PEM or DER, and its key unless keyFile is "".
+func ReadIdentity(certificateFile, keyFile string) (*Identity, error) {
+	raw, err := os.ReadFile(filepath.Clean(certificateFile))
+	defer clear(raw)
+	if err != nil {
+		return nil, err
+	}
+	der := bytes.Clone(raw)
+	if text, err := textfile.Decode(raw); err == nil {
+		defer clear(text)
+		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+			if der = block.Bytes; block.Type == "CERTIFICATE" {
+				break
+			}
+		}
+	}
+	id := &Identity{}
+	if id.Certificate, err = x509.ParseCertificate(der); err != nil {
+		return nil, fmt.Errorf("%s has no certificate in PEM or DER (give a signing request with --request): %w", certificateFile, err)
+	}
+	if err := clientcert.Check(id.Certificate, nil, "", time.Now()); err != nil {
+		return nil, fmt.Errorf("%s: %w", certificateFile, err)
+	}
+	if keyFile == "" {
+		return id, nil
+	}
+	key, err := textfile.Read(keyFile)
+	defer clear(key)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(certificatePEM(der), key)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not the certificate's key in PEM, without a password: %w", keyFile, err)
+	}
+	id.key, _ = pair.PrivateKey.(crypto.Signer)
+	return id, nil
+}
+
+// MakeIdentity writes a new key and its certificate into a folder, and replaces no file. The key is
+// RSA, which every appliance takes.
+func MakeIdentity(dir, name string, days int) (*Identity, error) {
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	if err != nil {
+		return nil, err
+	}
+	der, err := clientcert.SelfSigned(key, name, time.Now().AddDate(0, 0, days))
+	if err != nil {
+		return nil, err
+	}
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	defer clear(private)
+	if err != nil {
+		return nil, err
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})
+	defer clear(text)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	if err := durable.Create(filepath.Join(dir, KeyFile), durable.Bytes(text)); err != nil {
+		return nil, err
+	}
+	if err := durable.Create(filepath.Join(dir, CertificateFile), durable.Bytes(certificatePEM(der))); err != nil {
+		return nil, err
+	}
+	cert, err := x509.ParseCertificate(der)
+	return &Identity{cert, key}, err
+}
+
+// ReadRequest reads a certificate signing request in PEM or DER.
+func ReadRequest(file string) (*x509.CertificateRequest, error) {
+	der, err := os.ReadFile(filepath.Clean(file))
+	if err != nil {
+		return nil, err
+	}
+	if text, err := textfile.Decode(der); err == nil {
+		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+			if der = block.Bytes; strings.HasSuffix(block.Type, "CERTIFICATE REQUEST") { // some begin with NEW
+				break
+			}
+		}
+	}
+	request, err := x509.ParseCertificateRequest(der)
+	if err != nil {
+		return nil, fmt.Errorf("%s has no signing request in PEM or DER (give a certificate with --certificate)", file)
+	}
+	if err = clientcert.Check(&x509.Certificate{PublicKey: request.PublicKey}, nil, "", time.Time{}); err == nil {
+		err = request.CheckSignature()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return request, nil
+}
+
+// Sign writes the client's certificate for a request, and that of its issuer, into a folder.
+func (c *Client) Sign(dir string, request *x509.CertificateRequest, days int) (*Identity, error) {
+	der, issuer, err := clientcert.Issue(request, c.ARN, time.Now().AddDate(0, 0, days))
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	if err := durable.Create(filepath.Join(dir, CertificateFile), durable.Bytes(certificatePEM(der))); err != nil {
+		return nil, err
+	}
+	if err := durable.WriteFile(filepath.Join(dir, IssuerFile), certificatePEM(issuer)); err != nil {
+		return nil, err
+	}
+	cert, err := x509.ParseCertificate(der)
+	return &Identity{Certificate: cert}, err
+}
+
+func certificatePEM(der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+}
+
+// WriteSettings writes the server's authority, unless it is nil, and PyKMIP's settings next to an identity.
+func WriteSettings(dir, server string, authority []byte) error {
+	host, port, err := net.SplitHostPort(server)
+	if err != nil {
+		return err
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	at := func(name string) string { return strings.ReplaceAll(filepath.Join(dir, name), "%", "%%") }
+	text := fmt.Sprintf("[client]\nhost=%s\nport=%s\ncertfile=%s\nkeyfile=%s\ncert_reqs=CERT_REQUIRED\nssl_version=PROTOCOL_SSLv23\n",
+		host, port, at(CertificateFile), at(KeyFile))
+	if authority != nil {
+		text += "ca_certs=" + at(AuthorityFile) + "\n"
+		if err := durable.WriteFile(filepath.Join(dir, AuthorityFile), authority); err != nil {
+			return err
+		}
+	}
+	return durable.WriteFile(filepath.Join(dir, PyKMIPFile), []byte(text))
+}
+
+// Pinned is a certificate that a client has.
+type Pinned struct {
+	ID     string `xml:"CertificateId"`
+	Body   string `xml:"CertificateBody"`
+	Status string
+}
+
+// Works reports whether the certificate is active and has not expired.
+func (p Pinned) Works() bool {
+	cert, _, err := clientcert.Parse([]byte(p.Body))
+	return p.Status == "Active" && (err != nil || time.Now().Before(cert.NotAfter))
+}
+
+func (c *Client) certificates(ctx context.Context) ([]Pinned, error) {
+	var out struct {
+		All []Pinned `xml:"Certificates>member"`
+	}
+	err := c.iam(ctx, "ListSigningCertificates", &out)
+	return out.All, err
+}
+
+// MakeRoom deletes a certificate that does not work, if the client has two. It returns those that do.
+func (c *Client) MakeRoom(ctx context.Context) (working []Pinned, err error) {
+	all, err := c.certificates(ctx)
+	if err != nil {
+		return nil, err
+	}
+	working = slices.DeleteFunc(slices.Clone(all), func(p Pinned) bool { return !p.Works() })
+	if len(all) < 2 {
+		return working, nil
+	}
+	spare := slices.IndexFunc(all, func(p Pinned) bool { return !p.Works() })
+	if spare < 0 {
+		return nil, fmt.Errorf("the client has two working certificates, %s and %s: 'trent kmip retire %s ID' ends the one that it no longer uses",
+			all[0].ID, all[1].ID, c.Name)
+	}
+	return working, c.iam(ctx, "DeleteSigningCertificate", nil, "CertificateId", all[spare].ID)
+}
+
+// Pin uploads a certificate, with a proof if its key is known.
+func (c *Client) Pin(ctx context.Context, id *Identity) (Pinned, error) {
+	var out struct{ Certificate Pinned }
+	body, err := clientcert.Body(id.Certificate.Raw, id.key, c.ARN)
+	if err == nil {
+		err = c.iam(ctx, "UploadSigningCertificate", &out, "CertificateBody", body)
+	}
+	return out.Certificate, err
+}
+
+// Retire deactivates a certificate, unless that would leave the client none that works.
+func (c *Client) Retire(ctx context.Context, id string) error {
+	all, err := c.certificates(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(all, func(p Pinned) bool { return p.ID != id && p.Works() }) {
+		return errors.New("the client has no other certificate that works; to lock it out, use 'aws iam update-signing-certificate'")
+	}
+	return c.iam(ctx, "UpdateSigningCertificate", nil, "CertificateId", id, "Status", "Inactive")
+}

@@ -1,0 +1,222 @@
+package kmip
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/protocol/kmip/ttlv"
+	"github.com/trentkms/trent/internal/request/pipeline"
+	"github.com/trentkms/trent/internal/service/secrets"
+	"github.com/trentkms/trent/region"
+)
+
+// eventSource is that of the audit records.
+const eventSource = "kmip.trent.amazonaws.com"
+
+// The operations that Export calls.
+const (
+	opLocate           = 0x08
+	opGet              = 0x0A
+	opGetAttributes    = 0x0B
+	opGetAttributeList = 0x0C
+)
+
+// operation is a row of the table.
+type operation struct {
+	code  int64
+	name  string
+	since int64 // the minor version from which on Query names it
+	// needs is the action on the object that the request names, or for ListSecrets on the keyring.
+	needs secrets.Action
+	// makes is the number of objects that it creates.
+	makes   int
+	perform func(*call, context.Context) error
+}
+
+// operations is a function, since Query reads the table that it is in.
+func operations() [18]operation {
+	return [...]operation{
+		{0x01, "Create", 0, "", 1, (*call).create},
+		{0x02, "CreateKeyPair", 0, "", 2, (*call).createKeyPair},
+		{0x03, "Register", 0, "", 1, (*call).register},
+		{0x04, "ReKey", 0, secrets.UpdateSecret, 1, (*call).rekey},
+		{opLocate, "Locate", 0, secrets.ListSecrets, 0, (*call).locate},
+		{opGet, "Get", 0, secrets.GetSecretValue, 0, (*call).get},
+		{opGetAttributes, "GetAttributes", 0, secrets.DescribeSecret, 0, (*call).getAttributes},
+		{opGetAttributeList, "GetAttributeList", 0, secrets.DescribeSecret, 0, (*call).getAttributeList},
+		{0x0D, "AddAttribute", 0, secrets.UpdateSecret, 0, (*call).addAttribute},
+		{0x0E, "ModifyAttribute", 0, secrets.UpdateSecret, 0, (*call).modifyAttribute},
+		{0x0F, "DeleteAttribute", 0, secrets.UpdateSecret, 0, (*call).deleteAttribute},
+		{0x12, "Activate", 0, secrets.UpdateSecret, 0, (*call).activate},
+		{0x13, "Revoke", 0, secrets.UpdateSecret, 0, (*call).revoke},
+		{0x14, "Destroy", 0, secrets.DestroySecret, 0, (*call).destroy},
+		{0x18, "Query", 0, "", 0, (*call).query},
+		{0x1E, "DiscoverVersions", 1, "", 0, (*call).discoverVersions},
+		{0x1F, "Encrypt", 2, secrets.UseSecret, 0, (*call).encrypt},
+		{0x20, "Decrypt", 2, secrets.UseSecret, 0, (*call).decrypt},
+	}
+}
+
+func operationOf(code int64) operation {
+	for _, op := range operations() {
+		if op.code == code {
+			return op
+		}
+	}
+	return operation{code: code, name: "Unsupported"}
+}
+
+// call is an item with its operation. It is the pipeline.Operation, and its own output.
+type call struct {
+	*message
+	op       operation
+	item, in ttlv.Item
+	out      ttlv.Writer // the members of the response's payload
+
+	// These are of the current attempt.
+	request *region.Call
+	keyring *secrets.Keyring
+	id      string   // of the object that the request names
+	made    []string // the ids of new objects
+	object  *object  // the one with id
+}
+
+// Resolve implements pipeline.Operation.
+func (c *call) Resolve(_ context.Context, r *pipeline.Request) (err error) {
+	c.request, c.made = &r.Call, nil
+	if c.op.perform == nil {
+		return fail(operationNotSupported, "The operation 0x%02X is not supported.", c.op.code)
+	}
+	for extension := range c.item.All(tagMessageExtension) {
+		if extension.Get(tagCriticalityIndicator).Int() != 0 {
+			return fail(featureNotSupported, "No message extension is supported.")
+		}
+	}
+	if c.op.needs == "" && c.op.makes == 0 {
+		return nil
+	}
+	tags := r.Call.Caller.Standing.Identity.Tags
+	at := slices.IndexFunc(tags, func(t fsm.Tag) bool { return t.Key == KeyringTag })
+	if at < 0 {
+		return fail(permissionDenied, "The user %s has no tag %s, which names its keyring.", r.Call.Caller.ARN, KeyringTag)
+	}
+	if c.keyring, err = secrets.Resolve(c.cfg.Service, &r.Call, tags[at].Value); err != nil {
+		return err
+	}
+	if c.op.needs != "" && c.op.needs != secrets.ListSecrets {
+		if c.id = cmp.Or(c.in.Get(tagID).Text(), c.placeholder); c.id == "" {
+			return fail(missingData, "The request has no Unique Identifier, and no earlier item has given one.")
+		}
+	}
+	if c.op.needs != "" {
+		c.keyring.Need(c.op.needs, c.id)
+	}
+	for range c.op.makes {
+		c.made = append(c.made, secrets.NewID())
+		c.keyring.Need(secrets.CreateSecret, c.made[len(c.made)-1])
+	}
+	return nil
+}
+
+// Authorize implements pipeline.Guarded: every client may ask what the server can do.
+func (c *call) Authorize(*pipeline.Request) error { return nil }
+
+// Throttle implements pipeline.Metered: what reads or stores a value counts like Decrypt.
+func (c *call) Throttle(ctx context.Context, r *pipeline.Request, stage pipeline.Stage) error {
+	if stage == pipeline.TargetQuotas && (c.op.makes > 0 || c.op.needs == secrets.GetSecretValue || c.op.needs == secrets.UseSecret) {
+		return c.cfg.Charge(ctx, r)
+	}
+	return nil
+}
+
+// Perform implements pipeline.Operation.
+func (c *call) Perform(ctx context.Context, r *pipeline.Request) (any, error) {
+	c.out.Wipe()
+	if c.id != "" {
+		secret, err := c.keyring.Find(c.id)
+		if err != nil {
+			return nil, err
+		}
+		c.object = c.objectOf(secret)
+	}
+	if err := c.op.perform(c, ctx); err != nil {
+		return nil, err
+	}
+	if len(c.made) > 0 {
+		c.placeholder = c.made[0]
+	}
+	return c, c.fits()
+}
+
+// fits refuses an answer that is too large.
+func (c *call) fits() error {
+	if itemFrame+len(c.out.B)+len(c.item.Get(tagUniqueBatchItemID).Value) > c.room {
+		return fail(responseTooLarge, "The answer exceeds the Maximum Response Size or the server's limit. Ask for less.")
+	}
+	return nil
+}
+
+// commit stores objects. The answer must be complete, so that nothing changes unless it can be given.
+func (c *call) commit(ctx context.Context, changes ...secrets.Change) error {
+	if err := c.fits(); err != nil {
+		return err
+	}
+	_, err := c.keyring.Commit(ctx, c, changes...)
+	return err
+}
+
+// Describe implements pipeline.Operation.
+func (c *call) Describe(r *pipeline.Request, record *audit.Record, _ any) {
+	record.EventSource = eventSource
+	record.ReadOnly = c.op.makes == 0 && c.op.needs != secrets.UpdateSecret && c.op.needs != secrets.DestroySecret
+	secrets.Record(&r.Call, record)
+}
+
+// Wipe implements pipeline.Operation. The input is wiped with its message.
+func (c *call) Wipe(any) { c.out.Wipe() }
+
+// Query functions.
+const (
+	queryOperations = 1
+	queryObjects    = 2
+	queryServer     = 3
+)
+
+func (c *call) query(context.Context) error {
+	asked := map[int64]bool{}
+	for function := range c.in.All(tagQueryFunction) {
+		asked[function.Int()] = true
+	}
+	for _, op := range operations() {
+		if asked[queryOperations] && op.since <= c.minor {
+			c.out.Add(number(tagOperation, op.code))
+		}
+	}
+	for _, kind := range kinds {
+		if asked[queryObjects] {
+			c.out.Add(number(tagObjectType, kind.code))
+		}
+	}
+	if asked[queryServer] {
+		c.out.Add(ttlv.String(tagVendorIdentification, "Trent"), ttlv.Struct(tagServerInformation))
+	}
+	return nil
+}
+
+func (c *call) discoverVersions(context.Context) error {
+	common := map[int64]bool{}
+	for v := range c.in.All(tagProtocolVersion) {
+		if v.Get(tagMajor).Int() == 1 {
+			common[v.Get(tagMinor).Int()] = true
+		}
+	}
+	for minor := int64(newestMinor); minor >= 0; minor-- {
+		if common[minor] || !c.in.Get(tagProtocolVersion).Present() {
+			c.out.Add(version(minor))
+		}
+	}
+	return nil
+}

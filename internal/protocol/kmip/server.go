@@ -1,0 +1,292 @@
+// Package kmip serves the secrets of keyrings by KMIP 1.0 to 1.4, and fetches those of another server.
+//
+// A client is an IAM user with a pinned certificate, and the user's tag [KeyringTag] names its keyring.
+// The package guarantees:
+//   - each item of a batch is a request of the pipeline: authenticated, authorized and recorded by itself;
+//   - no outage and no refusal is answered with Item Not Found or with an empty list;
+//   - a message is answered in its own version, and wiped afterwards.
+package kmip
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"runtime/debug"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/trentkms/trent/api/throttle"
+	"github.com/trentkms/trent/cluster/places"
+	"github.com/trentkms/trent/internal/base/clientcert"
+	"github.com/trentkms/trent/internal/protocol/kmip/ttlv"
+	"github.com/trentkms/trent/internal/request/authn"
+	"github.com/trentkms/trent/internal/request/pipeline"
+	"github.com/trentkms/trent/region"
+)
+
+// KeyringTag is the tag of a user whose value is the ARN of its keyring.
+const KeyringTag = "kmip:keyring"
+
+// Time limits of a connection. A known client may be idle for as long as it likes, since many do not
+// connect again; when places run out, it gives way like any other.
+const (
+	handshakeTimeout = 10 * time.Second
+	strangerTimeout  = 2 * time.Minute
+	readTimeout      = 20 * time.Second
+	writeTimeout     = 60 * time.Second
+	lingerTimeout    = time.Second
+)
+
+// Config is what a Server is made of.
+type Config struct {
+	Service  *region.Service
+	Pipeline *pipeline.Pipeline
+	Authn    *authn.Authenticator
+	// Charge counts a request against the account's quota of symmetric operations.
+	Charge func(context.Context, *pipeline.Request) error
+	Logger *slog.Logger
+	// Certificate is the listener's, MinVersion its lowest version of TLS.
+	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	MinVersion  uint16
+	// Draining reports whether the node is about to stop. Each answer then ends its connection.
+	Draining func() bool
+}
+
+// Server serves one listener.
+type Server struct {
+	cfg    Config
+	tls    *tls.Config
+	logged throttle.Sampler
+	life   context.Context // ends with Close
+	end    context.CancelFunc
+	served sync.WaitGroup
+
+	mu       sync.Mutex
+	listener net.Listener
+	busy     map[net.Conn]bool // all open connections
+	closing  bool
+}
+
+// helloKey is where the context of a handshake has room for what the client offered.
+type helloKey struct{}
+
+// NewServer makes a server.
+func NewServer(cfg Config) *Server {
+	s := &Server{cfg: cfg, busy: map[net.Conn]bool{}}
+	s.life, s.end = context.WithCancel(context.Background())
+	s.tls = &tls.Config{
+		MinVersion: max(cfg.MinVersion, tls.VersionTLS12), GetCertificate: cfg.Certificate, //nolint:gosec // at least 1.2
+		// The handshake shows that the client has the certificate's key. Whose it is, each request finds out.
+		ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			*hello.Context().Value(helloKey{}).(**tls.ClientHelloInfo) = hello
+			return nil, nil
+		},
+	}
+	return s
+}
+
+// Serve accepts connections until Shutdown or Close, and then returns nil.
+func (s *Server) Serve(ln net.Listener) error {
+	s.mu.Lock()
+	s.listener = ln
+	if s.closing {
+		_ = ln.Close()
+	}
+	s.mu.Unlock()
+	for {
+		raw, err := ln.Accept()
+		s.mu.Lock()
+		closing := s.closing
+		if err == nil && !closing {
+			s.busy[raw] = false
+			s.served.Go(func() { s.serve(raw) })
+		}
+		s.mu.Unlock()
+		switch {
+		case closing && err == nil:
+			_ = raw.Close()
+		case closing:
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return err
+		case err != nil: // such as a lack of file descriptors, which passes
+			s.warn("accept", "KMIP: cannot accept a connection", "error", err)
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+}
+
+// stop closes the listener and the idle connections, or all.
+func (s *Server) stop(all bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closing = true; s.listener != nil {
+		_ = s.listener.Close()
+	}
+	s.closeConnections(all)
+}
+
+// closeConnections needs mu.
+func (s *Server) closeConnections(all bool) {
+	for c, busy := range s.busy {
+		if all || !busy {
+			_ = c.Close()
+		}
+	}
+}
+
+// SetKeepAlivesEnabled closes the idle connections if it is given false, as in net/http. Config.Draining
+// ends the others.
+func (s *Server) SetKeepAlivesEnabled(on bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !on {
+		s.closeConnections(false)
+	}
+}
+
+// Shutdown takes no new messages, and waits for the answers to those under way until ctx ends.
+func (s *Server) Shutdown(ctx context.Context) error {
+	s.stop(false)
+	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
+	s.served.Wait()
+	s.end()
+	return ctx.Err()
+}
+
+// Close ends all connections at once.
+func (s *Server) Close() error {
+	s.end()
+	s.stop(true)
+	return nil
+}
+
+// mark says whether a message is under way on a connection, and reports whether the server goes on.
+func (s *Server) mark(raw net.Conn, busy bool) bool {
+	if busy {
+		places.Of(raw).Busy()
+	} else {
+		places.Of(raw).Idle()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.busy[raw] = busy
+	return !s.closing
+}
+
+// warn logs what anybody can cause, once a second for each kind.
+func (s *Server) warn(kind, text string, attrs ...any) {
+	if told, left := s.logged.Tell(time.Now(), throttle.Key{Quota: kind}); told {
+		s.cfg.Logger.Warn(text, append(attrs, "notShown", left)...)
+	}
+}
+
+// conn is a connection after its handshake.
+type conn struct {
+	*Server
+	wire   *tls.Conn
+	client pipeline.Client
+	digest [sha256.Size]byte // of the client's certificate
+	known  bool              // the last request had a caller
+	broken bool              // an answer could not be sent
+}
+
+func (s *Server) serve(raw net.Conn) {
+	c := &conn{Server: s, wire: tls.Server(raw, s.tls)}
+	defer func() {
+		if p := recover(); p != nil { // as in net/http, it ends only the connection
+			s.cfg.Logger.Error("KMIP: panic", "panic", p, "stack", string(debug.Stack()))
+		}
+		_ = c.wire.Close()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.busy, raw)
+	}()
+	if !c.handshake() {
+		return
+	}
+	for in := bufio.NewReaderSize(c.wire, 16); ; { // only to wait for a message without a deadline
+		idle := time.Time{}
+		if !c.known {
+			idle = time.Now().Add(strangerTimeout)
+		}
+		_ = c.wire.SetReadDeadline(idle) // a failure shows in the read
+		if _, err := in.Peek(1); err != nil || !c.exchange(raw, in) {
+			return
+		}
+	}
+}
+
+// exchange reads and answers one message, and reports whether another may follow.
+func (c *conn) exchange(raw net.Conn, in io.Reader) bool {
+	var request ttlv.Writer
+	defer request.Wipe()
+	_ = c.wire.SetReadDeadline(time.Now().Add(readTimeout))
+	err := request.Read(in, tagRequestMessage, maxRequest)
+	if err != nil && !errors.Is(err, ttlv.ErrFraming) || !c.mark(raw, true) {
+		return false
+	}
+	m := &message{conn: c, minor: newestMinor, room: maxBatchResponse}
+	defer m.answered.Wipe()
+	if err == nil {
+		err = m.open(request.B)
+	}
+	m.serve(err)
+	if !c.mark(raw, false) || c.broken || c.cfg.Draining() {
+		return false
+	}
+	if err != nil || m.reason == authenticationNotSuccessful {
+		// Closing over unread bytes resets the connection, and the client could lose the answer.
+		_ = c.wire.CloseWrite()
+		_ = c.wire.SetReadDeadline(time.Now().Add(lingerTimeout))
+		_, _ = io.CopyN(io.Discard, in, maxResponse)
+		return false
+	}
+	return true
+}
+
+func (c *conn) handshake() bool {
+	var hello *tls.ClientHelloInfo
+	ctx, cancel := context.WithTimeout(context.WithValue(c.life, helloKey{}, &hello), handshakeTimeout)
+	defer cancel()
+	if err := c.wire.HandshakeContext(ctx); err != nil {
+		if hello != nil || !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, net.ErrClosed) { // no probe
+			c.warn("handshake", "KMIP: a TLS handshake failed",
+				"client", c.wire.RemoteAddr().String(), "error", fmt.Sprintf("%.300s", err), "offered", offered(hello))
+		}
+		return false
+	}
+	state := c.wire.ConnectionState()
+	c.digest = sha256.Sum256(state.PeerCertificates[0].Raw)
+	c.client = pipeline.Client{Addr: c.wire.RemoteAddr().String(), Host: state.ServerName, TLS: &state}
+	return true
+}
+
+// offered names the versions and the first cipher suites of a client.
+func offered(hello *tls.ClientHelloInfo) (names []string) {
+	if hello == nil {
+		return nil
+	}
+	for _, v := range hello.SupportedVersions[:min(len(hello.SupportedVersions), 8)] {
+		names = append(names, tls.VersionName(v))
+	}
+	for _, suite := range hello.CipherSuites[:min(len(hello.CipherSuites), 64)] {
+		names = append(names, tls.CipherSuiteName(suite))
+	}
+	return names
+}
+
+// refused tells the operator of a certificate that is nobody's, since no audit log has it.
+func (c *conn) refused() {
+	cert := c.client.TLS.PeerCertificates[0]
+	c.warn("certificate", "KMIP: no user has this certificate, or it awaits approval; see 'trent kmip enrol'",
+		"client", c.client.Addr, "subject", fmt.Sprintf("%.200s", cert.Subject), "sha256", clientcert.Fingerprint(cert.Raw))
+}

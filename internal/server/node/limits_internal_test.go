@@ -1,0 +1,59 @@
+package node
+
+import (
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/cluster/places"
+	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/internal/testing/testutil"
+)
+
+func TestAuditCapacity(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct{ keep, free, want int64 }{
+		{0, 100 << 30, 0}, {1024 * mib, 100 << 30, 960 * mib}, {64 * mib, 100 << 30, 32 * mib},
+		{0, 500 * mib, 500 * mib}, {1024 * mib, 500 * mib, 500 * mib}, {0, 0, minAuditSpace},
+	} {
+		got := auditCapacity(&config.Audit{KeepSize: c.keep, SegmentSize: 64 * mib}, &audit.Status{Free: c.free, Total: 1 << 40})
+		if got != c.want {
+			t.Errorf("auditCapacity(keep %d, free %d) = %d, want %d", c.keep, c.free, got, c.want)
+		}
+	}
+}
+
+// A connection whose client does not read gives its slot to a new one, even from the same address.
+func TestStalledConnectionGivesWay(t *testing.T) {
+	t.Parallel()
+	raw := testutil.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
+	writing := make(chan struct{})
+	l := testutil.Must(newListener(places.Listen(patientListener{raw}, 1, nil), config.Listener{}, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/large" {
+			close(writing)
+			for chunk, err := make([]byte, 1<<20), error(nil); err == nil; {
+				_, err = w.Write(chunk)
+			}
+		}
+	}), slog.New(slog.DiscardHandler)))(t)
+	l.Start()
+	defer func() { _ = l.server.Close() }()
+	deaf := dialFrom(t, raw.Addr().String(), netip.MustParseAddr("127.0.0.1"))
+	testutil.Must(io.WriteString(deaf, "GET /large HTTP/1.1\r\nHost: a\r\n\r\n"))(t)
+	<-writing
+	for end := time.Now().Add(writeTimeout / 2); ; time.Sleep(stallAfter / 4) {
+		resp, err := http.Get("http://" + raw.Addr().String())
+		if err == nil {
+			_ = resp.Body.Close()
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("Get beside a client that does not read = %v, want an answer", err)
+		}
+	}
+}

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"context"
+
+	"github.com/trentkms/trent/api"
+	"github.com/trentkms/trent/api/jsonapi"
+	"github.com/trentkms/trent/internal/protocol/cloudwatch"
+	"github.com/trentkms/trent/internal/protocol/servicequotas"
+	"github.com/trentkms/trent/internal/protocol/tagging"
+	"github.com/trentkms/trent/internal/service/operator"
+)
+
+// services are the APIs by which accounts read their records, quotas, tags and metrics.
+func (n *Node) services() []*jsonapi.API {
+	quotas := func(ctx context.Context, account string) (operator.ShownQuotas, error) {
+		return backend{n}.Quotas(ctx, account, false)
+	}
+	metrics := &cloudwatch.Region{KeyARN: n.service.KeyARN, Usage: n.Usage}
+	for _, op := range api.Operations() {
+		metrics.Operations = append(metrics.Operations, op.Name)
+	}
+	return append(n.auditAPIs(), servicequotas.API(quotas), tagging.API(n.service.KeyARN), metrics.API())
+}

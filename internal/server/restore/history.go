@@ -1,0 +1,323 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/server/continuous"
+	"github.com/trentkms/trent/internal/server/node"
+)
+
+// Change is a change that was made after a snapshot and that the snapshot therefore lacks.
+type Change struct {
+	Time      time.Time       `json:"time"`
+	Index     uint64          `json:"index"`
+	Event     string          `json:"event"`
+	Resource  string          `json:"resource,omitempty"`
+	Principal string          `json:"principal,omitempty"`
+	Request   json.RawMessage `json:"request,omitempty"`
+}
+
+// history is what audit logs say about the time since a snapshot.
+type history struct {
+	// Keys and Materials were deleted; they are not brought back.
+	Keys      []fsm.KeyRef
+	Materials []fsm.MaterialRef
+	// Revoked are changes that took something away from somebody. The restore gives it back, so they must be repeated. Lost are the other
+	// changes.
+	Revoked, Lost []Change
+	// Federated are the regions that this one has federated with since the snapshot and is still federated with.
+	Federated []string
+	// Gaps say why the audit logs may be incomplete.
+	Gaps []string
+	// Newest is the highest index in any of the audit logs.
+	Newest uint64
+	// End is the time of their last record.
+	End time.Time
+}
+
+// record is the part of an audit record that is read.
+type record struct {
+	EventID      string    `json:"eventID"`
+	EventName    string    `json:"eventName"`
+	EventTime    time.Time `json:"eventTime"`
+	EventType    string    `json:"eventType"`
+	ErrorCode    string    `json:"errorCode"`
+	UserAgent    string    `json:"userAgent"`
+	UserIdentity struct {
+		ARN string `json:"arn"`
+	} `json:"userIdentity"`
+	Resources []struct {
+		ARN string `json:"ARN"`
+	} `json:"resources"`
+	Request  json.RawMessage `json:"requestParameters"`
+	Response detailFields    `json:"responseElements"`
+	Details  json.RawMessage `json:"serviceEventDetails"`
+	Notes    json.RawMessage `json:"additionalEventData"`
+
+	index uint64
+}
+
+type detailFields struct {
+	KeyMaterialID string `json:"keyMaterialId"`
+	Allow         string `json:"allow"`
+	Trusted       string `json:"trusted"`
+	Region        string `json:"region"`
+}
+
+// operatorAgent marks records of what operators did to the region as a whole. Clients can use the same name: see byOperator.
+const operatorAgent = "trent operator"
+
+// byOperator reports whether a record is about an operator's action on the region as a whole. The type of a record shows who made it: a
+// client's call has another type, whatever the client calls itself.
+func (r *record) byOperator() bool {
+	return r.EventType == audit.TypeServiceEvent && r.UserAgent == operatorAgent
+}
+
+// readHistory reads the audit logs in dirs, each from one node, for the time since a snapshot. Logs of several nodes contain the same
+// changes. Each is complete by itself if it reaches from the snapshot to the end. earlier are changes up to snapshotIndex
+// that the restore leaves out too.
+func readHistory(ctx context.Context, dirs []string, snapshotIndex uint64, earlier ...continuous.Record) (*history, error) {
+	t := &history{}
+	for _, e := range earlier {
+		r := record{index: e.Index}
+		if err := json.Unmarshal(e.JSON, &r); err != nil {
+			return nil, fmt.Errorf("the record of entry %d: %w", e.Index, err)
+		}
+		if r.ErrorCode == "" {
+			t.add(&r)
+		}
+	}
+	if len(dirs) == 0 {
+		t.Gaps = []string{"no audit log was given"}
+		return t, nil
+	}
+	seen := map[string]bool{}
+	var all []record
+	reaches := false
+	for _, dir := range dirs {
+		report, err := audit.Verify(ctx, dir, audit.VerifyOptions{})
+		if err != nil {
+			return nil, err
+		}
+		if report.Segments == 0 {
+			t.Gaps = append(t.Gaps, node.NoLogError(dir).Error())
+		}
+		if !report.OK() {
+			t.Gaps = append(t.Gaps, fmt.Sprintf("the audit log in %s was modified, truncated or corrupted: see 'trent audit verify'", dir))
+		}
+		records, back, err := t.recordsSince(ctx, dir, snapshotIndex)
+		if err != nil {
+			return nil, err
+		}
+		reaches, t.Newest = reaches || back != 0, max(t.Newest, back)
+		for _, r := range records {
+			t.Newest = max(t.Newest, r.index)
+			if !seen[r.EventID] {
+				seen[r.EventID] = true
+				all = append(all, r)
+			}
+		}
+	}
+	if !reaches {
+		t.Gaps = append(t.Gaps, "none of the given audit logs reaches back to the snapshot: the changes in between are unknown")
+	}
+	slices.SortStableFunc(all, func(a, b record) int { return cmp.Compare(a.index, b.index) })
+	for i := range all {
+		t.add(&all[i])
+	}
+	return t, nil
+}
+
+// recordsSince reads the changes in one log since a snapshot. back is the index of its last change before those, 0 if it
+// does not reach back to the snapshot.
+func (t *history) recordsSince(ctx context.Context, dir string, snapshotIndex uint64) (all []record, back uint64, err error) {
+	f := audit.Filter{Limit: 1000}
+	for {
+		page, err := audit.Search(ctx, dir, f)
+		if err != nil {
+			return nil, 0, err
+		}
+		for i := range page.Entries {
+			e := &page.Entries[i]
+			if e.EventTime.After(t.End) {
+				t.End = e.EventTime
+			}
+			switch {
+			case e.Index == 0:
+				continue // not a change
+			case e.Index <= snapshotIndex:
+				return all, e.Index, nil
+			}
+			r := record{index: e.Index}
+			if err := json.Unmarshal(e.Record(), &r); err != nil {
+				return nil, 0, fmt.Errorf("record %d in %s: %w", e.Seq, dir, err)
+			}
+			if r.ErrorCode == "" {
+				all = append(all, r)
+			}
+		}
+		if page.Next == "" {
+			return all, 0, nil
+		}
+		f.Cursor = page.Next
+	}
+}
+
+func (t *history) add(r *record) {
+	arn := ""
+	if len(r.Resources) > 0 {
+		arn = r.Resources[0].ARN
+	}
+	if t.addSecret(r, arn) {
+		return
+	}
+	var details detailFields
+	_ = json.Unmarshal(r.Details, &details) // many records have none, or other ones
+	switch ref, ok := keyOfARN(arn); {
+	case ok && r.EventName == "DeleteKey":
+		t.Keys = append(t.Keys, ref)
+		return
+	case ok && (r.EventName == "DeleteImportedKeyMaterial" || r.EventName == "DeleteExpiredKeyMaterial"):
+		if id, err := hex.DecodeString(r.Response.KeyMaterialID + details.KeyMaterialID); err == nil && len(id) > 0 {
+			t.Materials = append(t.Materials, fsm.MaterialRef{Key: ref, ID: id})
+			return
+		}
+	case ok && r.EventName == "ImportKeyMaterial":
+		// The deleted material came back. It is the same material, since its id is its fingerprint.
+		if id, err := hex.DecodeString(r.Response.KeyMaterialID); err == nil {
+			t.Materials = slices.DeleteFunc(t.Materials, func(m fsm.MaterialRef) bool { return m.Key == ref && string(m.ID) == string(id) })
+		}
+	case slices.Contains([]string{"Login", "AssumeRoleWithWebIdentity", "RenewToken", "RevokeToken"}, r.EventName):
+		return // a restore ends all logins
+	case r.byOperator():
+		t.federation(r.EventName, details.Region)
+		c := Change{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: operatorAgent, Request: r.Details}
+		switch operatorEffect(r.EventName, &details) {
+		case repeat:
+			t.Revoked = append(t.Revoked, c)
+		case lost:
+			t.Lost = append(t.Lost, c)
+		}
+		return
+	}
+	c := Change{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: r.UserIdentity.ARN, Request: r.Request}
+	if revokes(r.EventName) {
+		t.Revoked = append(t.Revoked, c)
+	} else {
+		t.Lost = append(t.Lost, c)
+	}
+}
+
+// federation notes which region this one has federated with or unfederated from.
+func (t *history) federation(event, region string) {
+	switch event {
+	case "FederateRegion", "ConfirmRegion":
+		if !slices.Contains(t.Federated, region) {
+			t.Federated = append(t.Federated, region)
+		}
+	case "UnfederateRegion", "ForgetRegion":
+		t.Federated = slices.DeleteFunc(t.Federated, func(name string) bool { return name == region })
+	}
+}
+
+// lostFederations returns the regions that this one has federated with since the snapshot, and that the snapshot does not know as
+// federated.
+func (t *history) lostFederations(st *fsm.State) (names []string) {
+	for _, name := range t.Federated {
+		if o := st.OtherRegion(name); o == nil || o.State != fsm.RegionFederated && o.State != fsm.RegionPending {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// revokes reports whether a change takes something away or replaces it with something narrower. In doubt it returns true.
+func revokes(event string) bool {
+	switch {
+	case event == "CreatePolicyVersion", event == "AddUserToGroup": // the new version may allow less, the group may deny
+		return true
+	case event == "UpdateRole", event == "UpdateUser", event == "UpdateCustomKeyStore": // sessions may be shorter; policies may deny the new name; a store may be out of reach
+		return true
+	case event == "CancelKeyDeletion": // it takes nothing away, but unless it is repeated the key is deleted
+		return true
+	case strings.HasPrefix(event, "Create"):
+		return false
+	}
+	for _, word := range []string{"Delete", "Revoke", "Retire", "Detach", "Remove", "Disable", "Disconnect", "Untag", "Tag", "Schedule", "Deactivate"} {
+		if strings.HasPrefix(event, word) { // conditions of policies may depend on tags
+			return true
+		}
+	}
+	for _, what := range []string{"Policy", "PermissionsBoundary", "AccessKey", "UpdateSigningCertificate", "Alias", "OpenIDConnectProvider"} {
+		if strings.Contains(event, what) {
+			return true
+		}
+	}
+	return false
+}
+
+// effect is what it means that a restore undoes an operator's event.
+type effect uint8
+
+const (
+	// repeat is listed to be done again: the event may have taken something away. It is also the effect of an event
+	// that this version does not know.
+	repeat effect = iota
+	// lost is listed as lost: the event only gave something.
+	lost
+	// harmless is not listed: the event changed nothing, or is a step of another event that is listed.
+	harmless
+)
+
+// operatorEvents has every event that the product records for an operator. TestEveryOperatorEventIsDecided finds them.
+var operatorEvents = map[effect][]string{
+	repeat: {
+		"AdoptHomeRegion", "BlockServedStore", "DeleteGuardrail", "DeleteRootAccessKey", "DeleteServedCredential",
+		"DeleteServedKey", "DeleteServedStore", "DeleteService", "DropDomainKeys", "ForgetRegion", "PutGuardrail",
+		"PutServedKey", "PutServedPolicy", "RegisterRecoveryKey", "ReleaseHomeRegion", "RemoveOperator",
+		"RemoveRecoveryKey", "RequireConfirmations", "ResetKeyPolicy", "RotateDomainKey", "SetQuota", "ShareIdentities",
+		"TrustRegion", "UnfederateRegion", "WithdrawAct", "WithdrawFederationToken",
+	},
+	lost: {
+		"AddOperator", "ApproveCertificate", "BeginIncarnation", "ConfirmRegion", "CreateAccount", "CreateFederationToken",
+		"CreateRootAccessKey", "CreateServedCredential", "CreateServedStore", "CreateService",
+		"CreateServiceLinkedRole", "FederateRegion",
+		"HandOutKeyMaterial", "HandOutSessionKeys", "RecoverQuorum", "RecoverRootCredentials", "RequestConfirmation",
+		"RestoreSnapshot", "SeedAlias", "SeedKey", "SetBackTime", "UnblockServedStore",
+	},
+	harmless: {
+		"ActivateDomainKey", "ChangeSeal", "CompleteAct", "ConfirmAct", "CreateClientCredentials", "FinishDomainKeyRotation",
+		"SaveSnapshot",
+	},
+}
+
+func operatorEffect(event string, details *detailFields) effect {
+	switch {
+	case slices.Contains(operatorEvents[harmless], event):
+		return harmless
+	case slices.Contains(operatorEvents[lost], event),
+		event == "ShareIdentities" && details.Allow == "true", event == "TrustRegion" && details.Trusted == "true":
+		return lost
+	}
+	return repeat
+}
+
+// keyOfARN parses account and key id from a key ARN.
+func keyOfARN(arn string) (ref fsm.KeyRef, ok bool) {
+	parts := strings.SplitN(arn, ":", 6)
+	if len(parts) != 6 || parts[2] != "kms" {
+		return ref, false
+	}
+	id, ok := strings.CutPrefix(parts[5], "key/")
+	return fsm.KeyRef{Account: parts[4], ID: id}, ok && id != ""
+}
