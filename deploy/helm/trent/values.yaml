@@ -6,7 +6,7 @@ replicas: 3
 # The image. It may also have been loaded on the machines themselves: then its name is localhost/trent.
 image:
   repository: localhost/trent
-  tag: "0.3.0"
+  tag: "0.4.0"
   pullPolicy: IfNotPresent
 # Secrets for a private registry, such as [{name: registry}].
 imagePullSecrets: []
