@@ -14,7 +14,7 @@ VERSION := $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS := -X $(ROOT)/internal/server/node.Version=$(VERSION)
 PACKAGES := ./...
 
-.PHONY: package alerts kubernetes clients chart guides debian help build run cluster test check fmt vet staticcheck web web-modules unit race integration fuzz restore-drill backup-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
+.PHONY: package alerts kubernetes clients chart guides debian help build run cluster test check fmt vet staticcheck web web-modules race integration fuzz restore-drill backup-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
 
 help: ## list the commands
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
@@ -31,71 +31,42 @@ cluster: build ## run a region of three processes behind HAProxy, until Ctrl-C
 tools: ## install what the tests need (SoftHSM2, HAProxy, the AWS CLI)
 	@.ci/tools
 
-.PHONY: quick computing timed
+# Compiling takes longer than testing. So the tests, and the programs that they build, share one set
+# of flags, and with it the build cache: no debug information, published RSA keys and a cheap PIN.
+TEST_FLAGS = -gcflags=all=-dwarf=false -tags=trent_published_rsa,trent_cheap_pin
+.PHONY: quick system
+quick test race integration: export GOFLAGS := $(GOFLAGS) $(TEST_FLAGS)
+# make check vets. Many tests wait for elections and timeouts, so more run at a time than there are processors.
+TEST = $(GO) test -vet=off -timeout 20m -parallel 4
+# Whatever is not below integration/ runs in make test, and again in make race.
+UNIT = $$($(GO) list ./... | grep -v '^$(ROOT)/integration')
 
 quick: ## test the changed packages without processes, real clocks and the race detector; IN names others
 	@GO=$(GO) BASE=$(BASE) .ci/quick $(IN)
 
-# Tests on a real clock leave the processors idle much of the time, but fail beside too much other
-# work. So their phases run one after the other, and tests that only compute take what they leave.
-test: tools build ## run all tests
-	@$(MAKE) --no-print-directory -k -j 2 timed computing
+test: tools ## test every package outside integration/
+	@echo "testing every package outside integration/"
+	@$(TEST) -p 4 $(UNIT)
+	@cd deploy/package && $(TEST) .
 
-timed:
-	@failed=; for stage in unit race integration; do $(MAKE) --no-print-directory $$stage || failed="$$failed $$stage"; done; \
-		test -z "$$failed" || { echo "FAILED stages:$$failed"; exit 1; }
+# Nodes that elect leaders fail beside too much other work. So the two parts run one after the other,
+# and only the compiler, at the lowest priority, takes the time that the first part leaves.
+system: tools ## test with real processes, clients and earlier releases, then with the race detector
+	@nice -n 19 $(GO) list $(TEST_FLAGS) -race -test -export $(UNIT) >/dev/null & \
+		$(MAKE) --no-print-directory integration; integration=$$?; \
+		wait; \
+		$(MAKE) --no-print-directory race && exit $$integration
 
-# Packages whose tests pass however little of a processor they get: they have no clock, or a virtual one.
-COMPUTING = internal/client/inventory api/acts api/awsjson api/cloudtrail api/console api/facts api/iam api/query api/sts api/xksproxy \
-	fsm hsm/hsmtest hsm/hsmtest/publishedrsa hsm/internal/k256 hsm/internal/mldsamu hsm/internal/mlkem hsm/kwp \
-	hsm/pkcs8 hsm/recovery hsm/soft integration/chaos/check integration/chaos/report integration/simulate \
-	internal/server/continuous region/arn region/attest region/envelope region/fault region/keyspec region/keystate region/policy region/shape region/work
-# The same holds for the long simulations of package cluster. They run once, under the race detector.
-SIMULATIONS = '^(TestReadsAreLinearizable|TestDeadTail|TestDeposedLeader|TestFailoverTime)$$'
-# Packages whose tests all run under the race detector, and therefore only there.
-RACE_ONLY = internal/server/node region/federation region/membership region/mesh region/oidc \
-	api/proxyproto api/sigv4 api/throttle cluster/backup cluster/notify cluster/places cmd/trent/config hsm hsm/xks
-# Packages that also run there, but without the tests that only compute, which would take minutes (-short).
-RACE_TOO = cluster cluster/transport
-# They have a run of their own: nodes that elect leaders fail beside too much other work.
-RACE_PART = api api/audit region region/multiregion
+# TestBuild makes the other programs that the tests run, so that no compiler disturbs them.
+integration: ## the first part of make system
+	$(GO) build $(if $(TRENT_TEST_RACE),-race) -ldflags '-s -w' -o bin/test/trent ./cmd/trent
+	$(TEST) -count=1 -run '^TestBuild$$' ./integration/trenttest ./integration/chaos
+	TRENT_TEST_BINARY=$${TRENT_TEST_BINARY:-$(CURDIR)/bin/test/trent} $(TEST) -count=1 -p 3 ./integration/...
 
-# make check vets.
-TEST = $(GO) test -vet=off -timeout 20m
-RACE = -race -tags trent_cheap_pin
-# except lists the packages that match a pattern, without some.
-except = $$($(GO) list $(1) | grep -v $(2:%=-e '^$(ROOT)/%$$'))
-
-computing: TEST := GOGC=400 nice -n 10 $(TEST)
-computing:
-	failed=; \
-	$(TEST) $(COMPUTING:%=./%) || failed=1; \
-	$(TEST) $(RACE) -run $(SIMULATIONS) ./cluster || failed=1; \
-	$(TEST) $(RACE) -short -run '^(TestReadersBesideApply|TestWait|TestRestoreWakesWaiters|TestRestoreIsAllOrNothing)$$' ./fsm || failed=1; \
-	$(TEST) $(RACE) -short -run '^TestConformance$$/^(Concurrency|Close|Context|Destroy)$$' ./hsm/soft || failed=1; \
-	$(TEST) $(RACE) -run '^TestConcurrentUse$$' ./region/policy || failed=1; \
-	(cd deploy/package && $(TEST) .) || failed=1; \
-	test -z "$$failed"
-
-# More packages at a time than there are processors: many wait for elections and timeouts rather than compute.
-unit:
-	$(TEST) -p 4 -tags trent_published_rsa -skip $(SIMULATIONS) $(call except,$(PACKAGES),integration.* $(COMPUTING) $(RACE_ONLY))
-
-# The packages with concurrency, under the race detector.
-race:
-	failed=; \
-	$(TEST) -p 4 $(RACE) $(RACE_ONLY:%=./%) || failed=1; \
-	$(TEST) -p 4 $(RACE) -short $(RACE_PART:%=./%) || failed=1; \
-	$(TEST) -p 4 $(RACE) -short -skip $(SIMULATIONS) $(RACE_TOO:%=./%) || failed=1; \
-	$(TEST) $(RACE) -short -run '^(TestParallel|TestCreateDomainRace|TestDeadline|TestHangingCalls|TestBusyPool|TestDestroyWaits|TestAbandonedLoad|TestTokenComesBack|TestIdleSessionsClosed)$$' ./hsm/pkcs11 || failed=1; \
-	test -z "$$failed"
-
-# Two packages at a time, the longest first, and four tests of each: their nodes wait for each other
-# more than they compute. All use one program, except the chaos harness.
-integration:
-	$(GO) build -tags trent_published_rsa $(if $(TRENT_TEST_RACE),-race) -ldflags '-s -w' -o bin/test/trent ./cmd/trent
-	TRENT_TEST_BINARY=$${TRENT_TEST_BINARY:-$(CURDIR)/bin/test/trent} $(TEST) -count=1 -p 2 -parallel 4 \
-		./integration/cluster ./integration/chaos $(call except,./integration/...,$(COMPUTING))
+# -short leaves out long computations, in which the race detector has nothing to find.
+race: ## the second part of make system
+	@echo "testing every package outside integration/ with the race detector"
+	@$(TEST) -p 3 -race -short $(UNIT)
 
 check: fmt vet staticcheck lint apidiff web ## format, vet, linters, exported names; types and ESLint for the console
 
@@ -109,7 +80,7 @@ staticcheck:
 	$(GO) tool staticcheck $(PACKAGES)
 
 # The commit of the last release.
-RELEASED = 6738eda
+RELEASED = 211600be
 
 .PHONY: lint apidiff vuln
 lint:

@@ -28,7 +28,7 @@ type conditionCase struct {
 // user, decided on real calls. A call counts as authorized if it is not refused for lack of a permission; its result does not matter.
 func TestConditionKeys(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes long under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes long under the race detector and has no concurrency of its own; make test runs it")
 	}
 	l := newGrantLab(t)
 	l.newUser(owner, "other", "")

@@ -222,7 +222,7 @@ func (d *decision) pairs(c *cast, family string) map[string]string {
 // TestDecisions decides every line of the corpus in three ways: by the policy engine alone, by a real call, and by the simulator.
 func TestDecisions(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes long under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes long under the race detector and has no concurrency of its own; make test runs it")
 	}
 	corpus := readCorpus(t)
 	if len(corpus) < 500 {

@@ -28,7 +28,7 @@ import (
 // TestUnreadableState: a call whose state cannot be read, at whatever point, is refused as a call to try again, at every door.
 func TestUnreadableState(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	l := newGrantLab(t)
 	l.federate("eu-west-1")
@@ -79,7 +79,7 @@ func TestUnreadableState(t *testing.T) {
 // no key is made then.
 func TestFailingHSM(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	l := newGrantLab(t)
 	var methods []string

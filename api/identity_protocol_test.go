@@ -121,7 +121,7 @@ func TestRevocationUnderLoad(t *testing.T) {
 // TestLargeForms: bodies above the limit for forms are refused, and leave no memory reserved.
 func TestLargeForms(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes long under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes long under the race detector and has no concurrency of its own; make test runs it")
 	}
 	l := newGrantLab(t)
 	root := l.root(owner)

@@ -55,7 +55,7 @@ func (l *grantLab) handleIn(name string, h http.Handler, who *login, service, re
 // TestIdentityTranscript holds the answers of IAM and STS against testdata/identities.txt, which explains its notation.
 func TestIdentityTranscript(t *testing.T) {
 	if testing.Short() {
-		t.Skip("is slow under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("is slow under the race detector and has no concurrency of its own; make test runs it")
 	}
 	const path = "testdata/identities.txt"
 	l := newGrantLab(t)

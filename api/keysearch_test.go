@@ -202,7 +202,7 @@ func BenchmarkSearchKeys(b *testing.B) {
 // TestSearchManyKeys: in each order the pages have every key once, also where a search ends pages before they are full.
 func TestSearchManyKeys(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes long under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes long under the race detector and has no concurrency of its own; make test runs it")
 	}
 	l := newGrantLab(t)
 	const n = 3000

@@ -88,7 +88,7 @@ func TestUsageReportsAreBounded(t *testing.T) {
 // TestUsageIsBounded: memory has a bound, and what was not reported is the last to go.
 func TestUsageIsBounded(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes long under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes long under the race detector and has no concurrency of its own; make test runs it")
 	}
 	u := NewUsage()
 	const most = usageShards * usageShardKeys

@@ -94,7 +94,7 @@ func TestDeletionOfAnotherDate(t *testing.T) {
 // TestDeletionsInBatches: a pass is bounded, and passes finish the work.
 func TestDeletionsInBatches(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes long under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes long under the race detector and has no concurrency of its own; make test runs it")
 	}
 	l := newClockLab(t)
 	const n = scheduleBatch + 20

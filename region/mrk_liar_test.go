@@ -271,7 +271,7 @@ func (credulous) VerifyStatement(_, _, _ []byte) error { return nil }
 // TestLiarIsFoundOut: without a guard, the same messages cause the damage that the guard prevents.
 func TestLiarIsFoundOut(t *testing.T) {
 	if testing.Short() {
-		t.Skip("sends the messages of TestLiarAmongRegions, which runs under the race detector; make unit runs both")
+		t.Skip("sends the messages of TestLiarAmongRegions, which runs under the race detector; make test runs both")
 	}
 	for name, missing := range map[string]struct {
 		consents bool

@@ -84,7 +84,7 @@ type transcript struct {
 func newTranscript(t *testing.T) *transcript {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	l := &transcript{t: t, names: map[string]string{}, named: map[string]string{}, count: map[string]int{}, last: map[string]string{}}
 	module, err := soft.Open(soft.Options{GenerateRSA: publishedrsa.Generate, InMemory: true})

@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [check, test, vuln]
+        target: [check, test, system, vuln]
     steps:
       - uses: actions/checkout@v4
         with:

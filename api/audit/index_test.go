@@ -47,7 +47,7 @@ func spread(t *testing.T) *rig {
 
 func TestIndexSparesReading(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes long under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes long under the race detector and has no concurrency of its own; make test runs it")
 	}
 	r := spread(t)
 	for _, c := range []struct {
@@ -79,7 +79,7 @@ func TestIndexSparesReading(t *testing.T) {
 // Whatever happens to an index, searches find the same, and the next start mends it.
 func TestDamagedIndex(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes long under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes long under the race detector and has no concurrency of its own; make test runs it")
 	}
 	r := spread(t)
 	path := r.files(indexSuffix)[0]

@@ -122,7 +122,7 @@ func modelFilter(rnd *rand.Rand, r *Record) (f Filter) {
 // Whatever is asked for is found as its definition says, with indexes and without, compressed or not, in pages of any size and budget.
 func TestReadingAgreesWithTheRecords(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	rnd := rand.New(rand.NewPCG(7, 7))
 	records := modelRecords(rnd, 320)

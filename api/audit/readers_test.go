@@ -62,7 +62,7 @@ func (c *endingContext) Err() error {
 // A reader that learned that its context has ended says so, wherever it is.
 func TestReadersEndWithTheirContext(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	r := newRig(t, func(c *Config) { c.SegmentSize = 4 << 20 })
 	var recs [][]byte
@@ -101,7 +101,7 @@ func (f *failingReader) ReadAt(p []byte, off int64) (int, error) {
 // Lines of every length around the readers' limits come whole from both ends, and a failure to read is never an end.
 func TestLinesFromBothEnds(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	rnd := rand.New(rand.NewPCG(3, 4))
 	lengths := []int{0, 1, 1000, 50_000, readChunk - 1, readChunk, maxLine - 1, maxLine, maxLine + 1, 3 * maxLine}
@@ -157,7 +157,7 @@ func TestLinesFromBothEnds(t *testing.T) {
 // The walker reads JSON as encoding/json does, and no part of a text passes for the whole.
 func TestWalkerAgreesWithJSON(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	rnd := rand.New(rand.NewPCG(5, 6))
 	texts := []string{"", "a", `\`, `"`, `\"`, `"x`, "ü\n", `x\\`, "{", "]", ",:", "<&>"}

@@ -16,7 +16,7 @@ import (
 // log goes on.
 func TestTornTail(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	r := newRig(t, nil)
 	r.append(numbered(0))

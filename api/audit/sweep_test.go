@@ -41,7 +41,7 @@ func TestEveryFailureOnce(t *testing.T) { synctest.Test(t, testEveryFailureOnce)
 
 func testEveryFailureOnce(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	old := newRig(t, func(c *Config) { c.Fsync, c.Interval, c.Signer = FsyncAlways, time.Hour, nil })
 	for i := range 4 {
@@ -137,7 +137,7 @@ func TestEveryFailureOfUpkeepOnce(t *testing.T) { synctest.Test(t, testEveryFail
 
 func testEveryFailureOfUpkeepOnce(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	old := newRig(t, func(c *Config) { c.Signer = nil })
 	for i := range 2 {

@@ -170,7 +170,7 @@ func TestCompressedSegmentIsGzip(t *testing.T) {
 // A segment stays as it is while its compressed copy is not the same: the copy is read from the disk and compared.
 func TestDamagedCopyReplacesNothing(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	r, ffs := faultRig(t, func(c *Config) { c.SegmentSize = 256 << 10 })
 	for i := range 100 { // two members

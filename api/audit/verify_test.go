@@ -40,7 +40,7 @@ func rendered(name string, reports ...Report) string {
 
 func TestVerifyFindsEveryKindOfTampering(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	sound := newTampered(t)
 	var reports strings.Builder
@@ -447,7 +447,7 @@ func sealedLog(tb testing.TB) (files map[string][]byte, names []string, heads []
 // Every change of one byte, in records and heads, is found.
 func TestVerifyFindsEveryChangedByte(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	files, names, heads, verify := sealedLog(t)
 	dir := t.TempDir()

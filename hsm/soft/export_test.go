@@ -16,3 +16,6 @@ func DomainSecret(m *Module, id hsm.DomainID) []byte {
 	}
 	return bytes.Clone(d.secret[:])
 }
+
+// MinIterations is the lowest cost of a PIN that this build accepts.
+const MinIterations = minIterations

@@ -2,8 +2,8 @@
 
 package soft
 
-// For tests under the race detector, where the real number of iterations takes seconds each time a
-// node starts. Other builds refuse the token files that this one makes.
+// For tests, which start hundreds of nodes: under the race detector the real number of iterations
+// takes seconds each time. Other builds refuse the token files that this one makes.
 const (
 	newIterations = 1000
 	minIterations = 1000

@@ -168,7 +168,7 @@ func TestForgedFile(t *testing.T) {
 	if err := open(); !errors.Is(err, soft.ErrPIN) {
 		t.Errorf("changed header: %v", err)
 	}
-	for _, n := range []uint32{0, 1, 599_999, 10_000_001, 1<<32 - 1} {
+	for _, n := range []uint32{0, 1, soft.MinIterations - 1, 10_000_001, 1<<32 - 1} {
 		forge(func(b []byte) { binary.BigEndian.PutUint32(b[8:], n) })
 		if err := open(); !errors.Is(err, soft.ErrCorrupt) {
 			t.Errorf("%d iterations: %v", n, err)

@@ -3,10 +3,13 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strconv"
@@ -15,10 +18,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/integration/chaos/lab"
 	"github.com/trentkms/trent/integration/chaos/nemesis"
 	"github.com/trentkms/trent/integration/planted"
+	"github.com/trentkms/trent/integration/trenttest"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestMain also serves the failing disks: labs run this program again for that.
@@ -47,7 +51,7 @@ func binaries(t *testing.T) (chaos, release string) {
 		if built.dir, built.err = os.MkdirTemp("", "trc-bin-"); built.err != nil {
 			return
 		}
-		_, err1 := lab.Build(built.dir, "trent-chaos", false, []string{planted.StaleKeyState}, "chaos", publishedrsa.Tag)
+		_, err1 := lab.Build(built.dir, "trent-chaos", false, []string{planted.StaleKeyState}, "chaos", trenttest.Tags)
 		_, err2 := lab.Build(built.dir, "trent", false, nil)
 		built.err = errors.Join(err1, err2)
 	})
@@ -56,6 +60,9 @@ func binaries(t *testing.T) (chaos, release string) {
 	}
 	return filepath.Join(built.dir, "trent-chaos"), filepath.Join(built.dir, "trent")
 }
+
+// TestBuild fills the build cache. make system runs it before all other tests.
+func TestBuild(t *testing.T) { binaries(t) }
 
 // shortRun returns the options of a run for tests: small, and suitable for slow machines.
 func shortRun(t *testing.T) *options {
@@ -154,6 +161,23 @@ func TestReleaseHasNoFaults(t *testing.T) {
 				t.Errorf("%s: %q is there: %t, want %t", filepath.Base(path), w, !want, want)
 			}
 		}
+	}
+}
+
+// TestReleaseHasCostlyPIN stands in for all other tests, which are built with a cheap PIN.
+func TestReleaseHasCostlyPIN(t *testing.T) {
+	_, release := binaries(t)
+	dir := t.TempDir()
+	dev := exec.CommandContext(t.Context(), release, "dev", "--data", dir, "--listen", "127.0.0.1:0")
+	out := testutil.Must(dev.StdoutPipe())(t)
+	if err := dev.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = dev.Wait() })
+	testutil.Must(bufio.NewReader(out).ReadString('\n'))(t) // it prints once it serves
+	token := testutil.Must(os.ReadFile(filepath.Join(dir, "hsm", "token")))(t)
+	if got := binary.BigEndian.Uint32(token[len("trenttk1"):]); got != 1_000_000 {
+		t.Errorf("the token file has %d iterations of PBKDF2, want 1,000,000", got)
 	}
 }
 

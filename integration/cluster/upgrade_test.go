@@ -13,36 +13,49 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
 	"github.com/trentkms/trent/integration/trenttest"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-// TestUpgradeOfFirstRelease upgrades a region of the first release, behind the load balancer of that release's manual, as docs/operations/upgrade.md describes:
-// node after node, and one of them back again while another one is still old. Clients of root, of a user and of a grant keep calling, with the SDK's
-// standard retries, and none of their calls fails. Afterwards everything is still there, and the features that only this version has become usable.
 func TestUpgradeOfFirstRelease(t *testing.T) {
 	t.Parallel()
-	old, err := trenttest.Released()
+	old := releasedProgram(t, trenttest.ReleasedCommit)
+	page := testutil.Must(trenttest.ReleasedFile("docs/operations.md"))(t)
+	testUpgrade(t, manual{binary: old, page: page}, func(b *balanced) error {
+		_, err := b.as(b.key, b.secret).CreateKey(ctx(t), &kms.CreateKeyInput{KeySpec: "ML_KEM_768", KeyUsage: types.KeyUsageTypeEncapsulateDecapsulate})
+		return err
+	})
+}
+
+func TestUpgradeOfLastRelease(t *testing.T) {
+	t.Parallel()
+	m := today(t)
+	m.binary = releasedProgram(t, trenttest.ThirdRelease)
+	testUpgrade(t, m, nil)
+}
+
+func releasedProgram(t *testing.T, commit string) string {
+	t.Helper()
+	path, err := trenttest.Release(commit)
 	if errors.Is(err, trenttest.ErrNoHistory) {
 		t.Skip(err)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := trenttest.ReleasedFile("docs/operations.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	return testutil.Must(path, err)(t)
+}
+
+// testUpgrade upgrades a region behind its load balancer as docs/operations/upgrade.md describes:
+// node after node, and one of them back again while another one is still old. Clients of root, of a
+// user and of a grant keep calling, with the SDK's standard retries, and none of their calls fails.
+// Afterwards everything is still there, and newFeature, which failed before, succeeds.
+func testUpgrade(t *testing.T, from manual, newFeature func(*balanced) error) {
+	old := from.binary
 	now := today(t).binary
-	b := newBalanced(t, manual{binary: old, page: page})
+	b := newBalanced(t, from)
 	l := b.startLoad(t, 2)
 	before := b.furnish(t, l)
 	quiet := l.quiet(t)
 	replace := func(p *process, binary string) {
 		p.binary = binary
 		b.restart(t, p)
-	}
-	newKind := func() error {
-		_, err := b.as(b.key, b.secret).CreateKey(ctx(t), &kms.CreateKeyInput{KeySpec: "ML_KEM_768", KeyUsage: types.KeyUsageTypeEncapsulateDecapsulate})
-		return err
 	}
 
 	leader := b.leader()
@@ -51,8 +64,8 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 	replace(others[0], now)
 	b.lead(leader) // this version writes what the last old node reads
 	before.check(t)
-	if newKind() == nil {
-		t.Error("a key that the old node does not know was made")
+	if newFeature != nil && newFeature(b) == nil {
+		t.Error("a feature that the old node does not know was used")
 	}
 	replace(others[0], old)
 	before.check(t)
@@ -64,7 +77,7 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 
 	l.reread(t)
 	before.check(t)
-	b.eventually("the new features of this version become usable", func() bool { return newKind() == nil })
+	b.eventually("the new features of this version become usable", func() bool { return newFeature == nil || newFeature(b) == nil })
 	b.binary = now
 	for _, p := range b.nodes {
 		b.must("audit", "verify", filepath.Join(p.dir, "data", "audit"))

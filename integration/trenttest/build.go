@@ -47,9 +47,13 @@ func makeBinary() (string, error) {
 	return path, BuildTo(path)
 }
 
-// BuildTo builds trent with further build tags, as it is released, except that embedded HSMs use published RSA keys.
+// Tags are the build tags of tests, as in the Makefile: embedded HSMs use published RSA keys, and
+// their PIN is cheap to check.
+const Tags = publishedrsa.Tag + ",trent_cheap_pin"
+
+// BuildTo builds trent with the tags of tests and further ones.
 func BuildTo(path string, tags ...string) error {
-	tags = append(slices.Clone(tags), publishedrsa.Tag)
+	tags = append(slices.Clone(tags), Tags)
 	args := []string{"build", "-tags", strings.Join(tags, ","), "-ldflags", "-s -w", "-o", path}
 	if os.Getenv(EnvRace) != "" {
 		args = append(args, "-race")

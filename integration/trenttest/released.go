@@ -20,8 +20,11 @@ var ErrNoHistory = errors.New("this checkout has no commit " + ReleasedCommit + 
 // Released returns the path of the first release's binary.
 var Released = sync.OnceValues(func() (string, error) { return Release(ReleasedCommit) })
 
-// SecondRelease is the commit of release 0.2.0.
-const SecondRelease = "6738eda"
+// The commits of releases 0.2.0 and 0.3.0.
+const (
+	SecondRelease = "6738eda"
+	ThirdRelease  = "211600be"
+)
 
 // Release returns the path of a release's binary. The first call builds it from the repository's history and keeps it in bin/test, since
 // that commit never changes.

@@ -209,7 +209,7 @@ func TestTrail(t *testing.T) {
 // TestManyChangesAreTold: changes that take several answers all arrive, keys and ends, and how many are left is known in between.
 func TestManyChangesAreTold(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	const n = maxDocs + 10
 	l, e := newTwins(t, n)

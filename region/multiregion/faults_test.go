@@ -118,7 +118,7 @@ func (m *faultyMaterials) TakeIn(ctx context.Context, st *fsm.State, from *fsm.O
 // takes over what is left: in the end both know the same.
 func TestEveryFailureIsPassedOn(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	const n = 3
 	for _, all := range []bool{true, false} {

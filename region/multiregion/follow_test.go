@@ -110,7 +110,7 @@ func sameIdentities(here, home *scaleLab) bool {
 // is left.
 func TestHomeIsFollowed(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	for _, check := range []bool{false, true} {
 		for _, how := range []fault{refused, unknown, garbled, stale} {

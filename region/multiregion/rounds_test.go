@@ -47,7 +47,7 @@ func (s plainSessions) TakeInSessionKeys(_ context.Context, _ *fsm.State, from *
 // TestSessionKeysAreTaken: each call fails in turn while a region takes over the session keys of another one. Once it has them it does not ask again.
 func TestSessionKeysAreTaken(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	for _, how := range []fault{refused, unknown, garbled} {
 		for turn := 1; ; turn++ {
@@ -117,7 +117,7 @@ func (plainStatements) VerifyStatement(_, message, signature []byte) error {
 // region leads each key, and the other one knows.
 func TestLostPrimaryIsReplaced(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes minutes under the race detector and has no concurrency of its own; make unit runs it")
+		t.Skip("takes minutes under the race detector and has no concurrency of its own; make test runs it")
 	}
 	const n = 3
 	for _, how := range []fault{refused, unknown, garbled} {
