@@ -30,7 +30,8 @@ linters:
         text: ^G(101|301|302|306|404)
 
 issues:
-  # Only code that is new since release 0.2.0.
-  new-from-rev: 6738eda
+  # Only code that is new since "Group internal/ by layer", which renamed packages in old code.
+  # 'make style' reads this line too.
+  new-from-rev: 94b7e0d9
   max-issues-per-linter: 0
   max-same-issues: 0

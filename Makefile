@@ -68,7 +68,7 @@ race: ## the second part of make system
 	@echo "testing every package outside integration/ with the race detector"
 	@$(TEST) -p 3 -race -short $(UNIT)
 
-check: fmt vet staticcheck lint apidiff web ## format, vet, linters, exported names; types and ESLint for the console
+check: fmt vet staticcheck lint apidiff web ## format, vet, linters, exported names; types, ESLint and Prettier for the console
 
 fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "gofmt would change:"; echo "$$out"; exit 1; }
@@ -82,8 +82,11 @@ staticcheck:
 # The commit of the last release.
 RELEASED = 211600be
 
-.PHONY: lint apidiff vuln
-lint:
+.PHONY: style lint apidiff vuln
+style: ## check new and changed Go code for packed statements and long comments, in seconds
+	@$(GO) run ./integration/style $$(sed -n 's/^ *new-from-rev: //p' .golangci.yml)
+
+lint: style
 	@.ci/tools lint
 	bin/lint/golangci-lint run $(PACKAGES)
 	bin/lint/actionlint
