@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
 )
@@ -10,7 +11,8 @@ func accessOperations() []*Operation {
 	return []*Operation{
 		repeatable(define(Row{
 			Name: "CreateGrant", Class: Write, CrossAccount: true,
-			States: keystate.Grantable, Rate: 50, Conditions: "OfContext OfKey OfNewGrant",
+			Effects: effect.GrantsRights,
+			States:  keystate.Grantable, Rate: 50, Conditions: "OfContext OfKey OfNewGrant",
 			Errors: also(
 				ofKey, fault.DisabledException, fault.InvalidGrantTokenException, fault.LimitExceededException,
 				fault.DryRunOperationException,
@@ -20,7 +22,7 @@ func accessOperations() []*Operation {
 			Differs: "A grant with a `SourceArn` allows nothing to calls that do not say for which resource they are made; AWS tests only those of services. The keys of encryption contexts in constraints are case-sensitive, and have at most 2,048 characters. The stricter reading is the safe one.",
 		}, service.CreateGrant), service.CreateGrantAgain),
 		define(Row{
-			Name: "GetKeyPolicy", Class: Read,
+			Name: "GetKeyPolicy", Class: Read, Effects: effect.ReadsMetadata,
 			States: keystate.Always, Rate: 1000, Conditions: "OfKey PolicyName",
 			Errors:  ofKey,
 			Request: []string{"KeyId", "PolicyName"},
@@ -28,19 +30,20 @@ func accessOperations() []*Operation {
 		}, service.GetKeyPolicy),
 		define(Row{
 			Name: "ListGrants", Class: Read, CrossAccount: true,
-			States: keystate.Always, Rate: 100, Conditions: "OfKey GrantIsForAWSResource",
+			Effects: effect.ReadsMetadata,
+			States:  keystate.Always, Rate: 100, Conditions: "OfKey GrantIsForAWSResource",
 			Errors:  also(ofKey, fault.InvalidMarkerException, fault.InvalidGrantIdException),
 			Request: []string{"Limit", "Marker", "KeyId", "GrantId", "GranteePrincipal", "GranteeServicePrincipal"},
 			Differs: "The order is not that of creation, but stays as it is: no page costs more for the other grants on the key.",
 		}, service.ListGrants),
 		define(Row{
-			Name: "ListKeyPolicies", Class: Read,
+			Name: "ListKeyPolicies", Class: Read, Effects: effect.ReadsMetadata,
 			States: keystate.Always, Rate: 100, Conditions: "OfKey",
 			Errors:  ofKey,
 			Request: []string{"KeyId", "Limit", "Marker"},
 		}, service.ListKeyPolicies),
 		define(Row{
-			Name: "ListRetirableGrants", Class: Read,
+			Name: "ListRetirableGrants", Class: Read, Effects: effect.ReadsMetadata,
 			States: keystate.Keyless, Rate: 100,
 			Errors: []fault.Code{
 				fault.DependencyTimeoutException, fault.InvalidMarkerException, fault.InvalidArnException, fault.NotFoundException,
@@ -49,20 +52,22 @@ func accessOperations() []*Operation {
 			Request: []string{"Limit", "Marker", "RetiringPrincipal", "RetiringServicePrincipal"},
 		}, service.ListRetirableGrants),
 		define(Row{
-			Name: "PutKeyPolicy", Class: Write,
+			Name: "PutKeyPolicy", Class: Write, Effects: effect.ChangesRights,
 			States: keystate.Always, Rate: 15, Quota: QuotaOfChanges, Conditions: "OfKey BypassPolicyLockoutSafetyCheck PolicyName",
 			Errors:  also(ofKey, fault.MalformedPolicyDocumentException, fault.UnsupportedOperationException, fault.LimitExceededException),
 			Request: []string{"KeyId", "PolicyName", "Policy", "BypassPolicyLockoutSafetyCheck"},
 		}, service.PutKeyPolicy),
 		define(Row{
 			Name: "RetireGrant", Class: Write, CrossAccount: true,
-			States: keystate.Always, Rate: 30, IdentityOnly: true,
+			Effects: effect.RevokesRights,
+			States:  keystate.Always, Rate: 30, IdentityOnly: true,
 			Conditions: "OfContext ResourceAliases ResourceTag GrantConstraintType OfCaller",
 			Errors:     also(ofKey, fault.InvalidGrantTokenException, fault.InvalidGrantIdException, fault.DryRunOperationException),
 		}, service.RetireGrant),
 		define(Row{
 			Name: "RevokeGrant", Class: Write, CrossAccount: true,
-			States: keystate.Always, Rate: 30, Conditions: "OfKey GrantIsForAWSResource",
+			Effects: effect.RevokesRights,
+			States:  keystate.Always, Rate: 30, Conditions: "OfKey GrantIsForAWSResource",
 			Errors:  also(ofKey, fault.InvalidGrantIdException, fault.DryRunOperationException),
 			Request: []string{"KeyId", "GrantId", "DryRun"},
 		}, service.RevokeGrant),

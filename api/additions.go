@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
 )
@@ -13,7 +14,7 @@ import (
 var Additions = sync.OnceValue(func() []*Operation {
 	return append(slices.Concat(secretOperations(), analysisOperations()),
 		define(Row{
-			Name: "SearchKeys", Class: Read,
+			Name: "SearchKeys", Class: Read, Effects: effect.ReadsMetadata,
 			States:  keystate.Keyless,
 			Errors:  []fault.Code{fault.DependencyTimeoutException, fault.KMSInternalException, fault.InvalidMarkerException},
 			Request: []string{"Text", "Filters", "MatchAny", "SortBy", "Descending", "WithLastUsage", "Limit", "Marker"},

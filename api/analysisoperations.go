@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/service/access"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
@@ -22,7 +23,7 @@ func explainRefusal(find access.Find) *Operation {
 
 func analysisRow(name string, request ...string) Row {
 	return Row{
-		Name: name, Class: Read, Aliases: true, States: keystate.Always, Request: request,
+		Name: name, Class: Read, Effects: effect.ReadsMetadata, Aliases: true, States: keystate.Always, Request: request,
 		Errors: also(ofKey, fault.InvalidMarkerException, fault.MalformedPolicyDocumentException, fault.LimitExceededException),
 	}
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
 	"github.com/trentkms/trent/region/policy"
@@ -10,14 +11,14 @@ import (
 func keyOperations() []*Operation {
 	return []*Operation{
 		repeatable(define(Row{
-			Name: "CancelKeyDeletion", Class: Write,
+			Name: "CancelKeyDeletion", Class: Write, Effects: effect.Rescues,
 			States: keystate.PendingDeletion, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey",
 			Errors:   ofKey,
 			Request:  []string{"KeyId"},
 			Response: RespondKeyARN,
 		}, service.CancelKeyDeletion), service.KeyOutputAgain),
 		define(Row{
-			Name: "CreateAlias", Class: Write,
+			Name: "CreateAlias", Class: Write, Effects: effect.GrantsRights,
 			States: keystate.NotPendingDeletion, Rate: 5, Conditions: "OfKey", Further: ofAlias,
 			Errors: []fault.Code{
 				fault.DependencyTimeoutException, fault.AlreadyExistsException, fault.NotFoundException, fault.InvalidAliasNameException,
@@ -27,7 +28,7 @@ func keyOperations() []*Operation {
 			Response: RespondKeyARN,
 		}, service.CreateAlias),
 		repeatable(define(Row{
-			Name: "CreateKey", Class: Write,
+			Name: "CreateKey", Class: Write, Effects: effect.Changes,
 			States: keystate.Keyless, Rate: 5, Conditions: "OfTags OfNewKey",
 			Errors: []fault.Code{
 				fault.MalformedPolicyDocumentException, fault.DependencyTimeoutException, fault.InvalidArnException,
@@ -44,7 +45,7 @@ func keyOperations() []*Operation {
 			Differs: "A retry of the same SDK call gets the first answer, and no second key: the SDK's invocation id tells a retry.",
 		}, service.CreateKey), service.CreateKeyAgain),
 		define(Row{
-			Name: "DeleteAlias", Class: Write,
+			Name: "DeleteAlias", Class: Write, Effects: effect.ChangesRights,
 			States: keystate.Always, Rate: 15, Conditions: "OfKey", Further: ofAlias,
 			Errors: []fault.Code{
 				fault.DependencyTimeoutException, fault.NotFoundException, fault.KMSInternalException, fault.KMSInvalidStateException,
@@ -54,28 +55,29 @@ func keyOperations() []*Operation {
 		}, service.DeleteAlias),
 		define(Row{
 			Name: "DescribeKey", Class: Read, Aliases: true, CrossAccount: true,
-			States: keystate.Always, Rate: 2000, Conditions: "OfKey RequestAlias",
+			Effects: effect.ReadsMetadata,
+			States:  keystate.Always, Rate: 2000, Conditions: "OfKey RequestAlias",
 			Errors: []fault.Code{
 				fault.NotFoundException, fault.InvalidArnException, fault.DependencyTimeoutException, fault.KMSInternalException,
 			},
 			Request: []string{"KeyId"},
 		}, service.DescribeKey),
 		define(Row{
-			Name: "DisableKey", Class: Write,
+			Name: "DisableKey", Class: Write, Effects: effect.RevokesRights,
 			States: keystate.Switchable, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey TrailingDaysWithoutKeyUsage",
 			Errors:   ofKey,
 			Request:  []string{"KeyId"},
 			Response: RespondKeyARN,
 		}, service.DisableKey),
 		define(Row{
-			Name: "EnableKey", Class: Write,
+			Name: "EnableKey", Class: Write, Effects: effect.GrantsRights,
 			States: keystate.Switchable, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey",
 			Errors:   also(ofKey, fault.LimitExceededException),
 			Request:  []string{"KeyId"},
 			Response: RespondKeyARN,
 		}, service.EnableKey),
 		define(Row{
-			Name: "GetKeyLastUsage", Class: Read,
+			Name: "GetKeyLastUsage", Class: Read, Effects: effect.ReadsMetadata,
 			States: keystate.Always, Rate: 100, Conditions: "OfKey",
 			Errors: []fault.Code{
 				fault.NotFoundException, fault.InvalidArnException, fault.DependencyTimeoutException, fault.KMSInternalException,
@@ -84,7 +86,8 @@ func keyOperations() []*Operation {
 		}, service.GetKeyLastUsage),
 		define(Row{
 			Name: "ListAliases", Class: Read,
-			States: keystate.Always, Rate: 500,
+			Effects: effect.ReadsMetadata,
+			States:  keystate.Always, Rate: 500,
 			Errors: []fault.Code{
 				fault.DependencyTimeoutException, fault.InvalidMarkerException, fault.KMSInternalException, fault.InvalidArnException,
 				fault.NotFoundException,
@@ -92,14 +95,14 @@ func keyOperations() []*Operation {
 			Request: []string{"KeyId", "Limit", "Marker"},
 		}, service.ListAliases),
 		define(Row{
-			Name: "ListKeys", Class: Read,
+			Name: "ListKeys", Class: Read, Effects: effect.ReadsMetadata,
 			States: keystate.Keyless, Rate: 500,
 			Errors:  []fault.Code{fault.DependencyTimeoutException, fault.KMSInternalException, fault.InvalidMarkerException},
 			Request: []string{"Limit", "Marker", "ResourceOwners"},
 			Differs: "`OTHER_ACCOUNTS_VIA_RAM` lists none: accounts share keys by policies and grants here.",
 		}, service.ListKeys),
 		define(Row{
-			Name: "ListResourceTags", Class: Read,
+			Name: "ListResourceTags", Class: Read, Effects: effect.ReadsMetadata,
 			States: keystate.Always, Rate: 2000, Conditions: "OfKey",
 			Errors: []fault.Code{
 				fault.KMSInternalException, fault.NotFoundException, fault.InvalidArnException, fault.InvalidMarkerException,
@@ -107,7 +110,7 @@ func keyOperations() []*Operation {
 			Request: []string{"KeyId", "Limit", "Marker"},
 		}, service.ListResourceTags),
 		repeatable(define(Row{
-			Name: "ReplicateKey", Class: Write,
+			Name: "ReplicateKey", Class: Write, Effects: effect.Exports | effect.GrantsRights,
 			States: keystate.Replicable, Rate: 5, Conditions: "OfKey ReplicaRegion",
 			// The region needs this permission, not the client: its role for multi-Region keys brings changes to the replicas.
 			Further: []Permission{{Name: "SynchronizeMultiRegionKey", Resource: policy.ResourceKey, Conditions: "OfReplica"}},
@@ -120,7 +123,7 @@ func keyOperations() []*Operation {
 			Response: RespondOutput, Output: []string{"ReplicaKeyMetadata", "ReplicaPolicy", "ReplicaTags"},
 		}, service.ReplicateKey), service.ReplicateKeyAgain),
 		repeatable(define(Row{
-			Name: "ScheduleKeyDeletion", Class: Write,
+			Name: "ScheduleKeyDeletion", Class: Write, Effects: effect.Destroys,
 			States: keystate.Deletable, Rate: 15, Quota: QuotaOfChanges, Conditions: "OfKey ScheduleKeyDeletionPendingWindowInDays TrailingDaysWithoutKeyUsage",
 			Errors:   ofKey,
 			Request:  []string{"KeyId", "PendingWindowInDays"},
@@ -128,7 +131,7 @@ func keyOperations() []*Operation {
 			Differs: "The key is deleted within seconds of the end of the waiting period, never early; AWS takes up to 24 hours.",
 		}, service.ScheduleKeyDeletion), service.ScheduleKeyDeletionAgain),
 		define(Row{
-			Name: "TagResource", Class: Write,
+			Name: "TagResource", Class: Write, Effects: effect.ChangesRights,
 			States: keystate.NotPendingDeletion, Rate: 10, Quota: QuotaOfChanges, Conditions: "OfKey OfTags",
 			Further: []Permission{{Resource: policy.ResourceNewKey, Conditions: "OfKey OfTags"}}, // of CreateKey with tags
 			Errors: []fault.Code{
@@ -139,7 +142,7 @@ func keyOperations() []*Operation {
 			Response: RespondKeyARN,
 		}, service.TagResource),
 		define(Row{
-			Name: "UntagResource", Class: Write,
+			Name: "UntagResource", Class: Write, Effects: effect.ChangesRights,
 			States: keystate.NotPendingDeletion, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey OfTags",
 			Errors: []fault.Code{
 				fault.KMSInternalException, fault.NotFoundException, fault.InvalidArnException, fault.KMSInvalidStateException,
@@ -150,7 +153,8 @@ func keyOperations() []*Operation {
 		}, service.UntagResource),
 		define(Row{
 			Name: "UpdateAlias", Class: Write, StateOfFirst: true,
-			States: keystate.NotPendingDeletion, Rate: 5, Conditions: "OfKey", Further: ofAlias,
+			Effects: effect.ChangesRights,
+			States:  keystate.NotPendingDeletion, Rate: 5, Conditions: "OfKey", Further: ofAlias,
 			Errors: []fault.Code{
 				fault.DependencyTimeoutException, fault.NotFoundException, fault.KMSInternalException, fault.LimitExceededException,
 				fault.KMSInvalidStateException,
@@ -159,13 +163,13 @@ func keyOperations() []*Operation {
 			Response: RespondKeyARN,
 		}, service.UpdateAlias),
 		define(Row{
-			Name: "UpdateKeyDescription", Class: Write,
+			Name: "UpdateKeyDescription", Class: Write, Effects: effect.Changes,
 			States: keystate.NotPendingDeletion, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey",
 			Errors:  ofKey,
 			Request: []string{"KeyId", "Description"},
 		}, service.UpdateKeyDescription),
 		define(Row{
-			Name: "UpdatePrimaryRegion", Class: Write,
+			Name: "UpdatePrimaryRegion", Class: Write, Effects: effect.Changes,
 			States: keystate.PrimaryMovable, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey PrimaryRegion",
 			Errors: []fault.Code{
 				fault.DisabledException, fault.InvalidArnException, fault.KMSInvalidStateException, fault.KMSInternalException,

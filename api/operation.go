@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/trentkms/trent/api/awsjson"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keyspec"
@@ -53,6 +54,8 @@ type Row struct {
 	// Name is the operation's name in the API model.
 	Name  string
 	Class Class
+	// Effects says what the operation does, for all that treats a kind of operation specially.
+	Effects effect.Set
 	// Aliases says that the key may be named by an alias.
 	Aliases bool
 	// CrossAccount says that keys of other accounts may be used.

@@ -4,6 +4,7 @@ import (
 	"github.com/trentkms/trent/internal/service/secrets"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
+	"github.com/trentkms/trent/region/policy"
 )
 
 // secretOperations are about the secrets of a keyring. Package secrets names their permissions, and
@@ -12,6 +13,7 @@ func secretOperations() []*Operation {
 	row := func(name string, class Class, quota Quota, request ...string) Row {
 		return Row{
 			Name: name, Class: class, Quota: quota, States: keystate.Always, Request: append([]string{"KeyId"}, request...),
+			Effects: secrets.Action(policy.SecretsPrefix + name).Effects(),
 			Errors: also(ofKey, fault.DisabledException, fault.KeyUnavailableException, fault.InvalidKeyUsageException,
 				fault.AlreadyExistsException, fault.ConflictException, fault.LimitExceededException, fault.InvalidMarkerException,
 				fault.UnsupportedOperationException),

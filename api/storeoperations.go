@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
 )
@@ -18,13 +19,13 @@ func storeOperations() []*Operation {
 	}
 	return []*Operation{
 		repeatable(define(Row{
-			Name: "ConnectCustomKeyStore", Class: Write,
+			Name: "ConnectCustomKeyStore", Class: Write, Effects: effect.GrantsRights,
 			States: keystate.Keyless, Rate: 5, Conditions: "CallerAccount",
 			Errors:  also(ofStore, fault.CloudHsmClusterNotActiveException, fault.CloudHsmClusterInvalidConfigurationException),
 			Request: []string{"CustomKeyStoreId"},
 		}, service.ConnectCustomKeyStore), service.StoreChangedAgain),
 		repeatable(define(Row{
-			Name: "CreateCustomKeyStore", Class: Write,
+			Name: "CreateCustomKeyStore", Class: Write, Effects: effect.Changes,
 			States: keystate.Keyless, Rate: 5, Conditions: "CallerAccount",
 			Errors: also(ofBacking, fault.CloudHsmClusterInUseException, fault.IncorrectTrustAnchorException, fault.LimitExceededException),
 			Request: []string{
@@ -34,25 +35,25 @@ func storeOperations() []*Operation {
 			Differs: "A cluster is one that an operator has registered for the account. Any PKCS #11 HSM can be one.",
 		}, service.CreateCustomKeyStore), service.CreateCustomKeyStoreAgain),
 		repeatable(define(Row{
-			Name: "DeleteCustomKeyStore", Class: Write,
+			Name: "DeleteCustomKeyStore", Class: Write, Effects: effect.Destroys,
 			States: keystate.Keyless, Rate: 5, Conditions: "CallerAccount",
 			Errors:  also(ofStore, fault.CustomKeyStoreHasCMKsException),
 			Request: []string{"CustomKeyStoreId"},
 		}, service.DeleteCustomKeyStore), service.StoreChangedAgain),
 		define(Row{
-			Name: "DescribeCustomKeyStores", Class: Read,
+			Name: "DescribeCustomKeyStores", Class: Read, Effects: effect.ReadsMetadata,
 			States: keystate.Keyless, Rate: 5, Conditions: "CallerAccount",
 			Errors:  []fault.Code{fault.CustomKeyStoreNotFoundException, fault.InvalidMarkerException, fault.KMSInternalException},
 			Request: []string{"CustomKeyStoreId", "CustomKeyStoreName", "Limit", "Marker"},
 		}, service.DescribeCustomKeyStores),
 		repeatable(define(Row{
-			Name: "DisconnectCustomKeyStore", Class: Write,
+			Name: "DisconnectCustomKeyStore", Class: Write, Effects: effect.RevokesRights,
 			States: keystate.Keyless, Rate: 5, Conditions: "CallerAccount",
 			Errors:  ofStore,
 			Request: []string{"CustomKeyStoreId"},
 		}, service.DisconnectCustomKeyStore), service.StoreChangedAgain),
 		repeatable(define(Row{
-			Name: "UpdateCustomKeyStore", Class: Write,
+			Name: "UpdateCustomKeyStore", Class: Write, Effects: effect.ChangesRights,
 			States: keystate.Keyless, Rate: 5, Conditions: "CallerAccount",
 			Errors: also(ofBacking, fault.CustomKeyStoreNotFoundException, fault.CloudHsmClusterNotRelatedException, fault.CustomKeyStoreInvalidStateException),
 			Request: []string{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/jsonapi"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/shape"
 )
@@ -28,7 +29,8 @@ func API(find Find) *jsonapi.API {
 	return &jsonapi.API{
 		Target: "com.amazonaws.cloudtrail.v20131101.CloudTrail_20131101.", Service: "cloudtrail", Source: "cloudtrail.amazonaws.com", Rate: 2,
 		Operations: map[string]*jsonapi.Operation{
-			"LookupEvents": jsonapi.Define(find.lookupEvents, "LookupAttributes", "StartTime", "EndTime", "EventCategory", "MaxResults", "NextToken"),
+			"LookupEvents": jsonapi.Define(find.lookupEvents, "LookupAttributes", "StartTime", "EndTime", "EventCategory", "MaxResults", "NextToken").
+				With(effect.ReadsMetadata),
 		},
 	}
 }

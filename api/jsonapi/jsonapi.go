@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/trentkms/trent/api/awsjson"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )
@@ -36,6 +37,8 @@ type Query struct {
 // Operation is one operation. It reads, or makes its changes by calls of KMS.
 type Operation struct {
 	Input, Output *awsjson.Shape
+	// Effects says what the operation does. Without any, it is treated as if it might do anything.
+	Effects effect.Set
 	// Request are the members of the input that the record shows.
 	Request *awsjson.Selection
 	// Permission is what the caller needs, if it is not the service and the name of the operation.
@@ -52,6 +55,12 @@ type Operation struct {
 	Do func(ctx context.Context, c *region.Call, in any) (out any, err error)
 	// Change is called instead of Do if it is set. Its output has no shape, and is written by encoding/json.
 	Change func(ctx context.Context, kms KMS, in any) (out any, err error)
+}
+
+// With declares the operation's effects, and returns the operation.
+func (op *Operation) With(effects effect.Set) *Operation {
+	op.Effects = effects
+	return op
 }
 
 // KMS makes a call of KMS as the caller of an operation, and returns its refusal, nil for none.

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/trentkms/trent/api/awsjson"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/iam"
 )
@@ -44,6 +45,8 @@ type Row struct {
 	Name string
 	// Write says that the operation commits a change.
 	Write bool
+	// Effects says what the operation does. Without any, it is treated as if it might do anything.
+	Effects effect.Set
 	// Bounded says that policies may ask for the permissions boundary that the user or role has (iam:PermissionsBoundary).
 	Bounded bool
 	// Request names the input's members in requestParameters, Response the output's in responseElements; none for null.
@@ -86,6 +89,9 @@ func Define[In, Out any, P inputOf[In]](r Row, do Perform[In, Out]) *Operation {
 	}
 	if _, void := any(new(Out)).(*region.None); void {
 		op.again = func(context.Context, *region.Service, *region.Call, region.Input) (any, error) { return nil, nil }
+	}
+	if r.Effects.Has(effect.ReturnsCredential) {
+		Unrepeated(op)
 	}
 	if len(r.Request) > 0 {
 		op.request = op.input.MustSelect(r.Request...)

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/trentkms/trent/api/query"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/iam"
 )
@@ -20,20 +21,23 @@ func API() *query.API { return table() }
 var table = sync.OnceValue(func() *query.API {
 	return query.NewAPI("sts", "2011-06-15", []*query.Operation{
 		query.Recorded(query.Define(query.Row{
-			Name: "AssumeRole",
+			Name: "AssumeRole", Effects: effect.ReturnsCredential,
 			Request: []string{"RoleArn", "RoleSessionName", "PolicyArns", "Policy", "DurationSeconds", "Tags", "TransitiveTagKeys",
 				"ExternalId", "SourceIdentity"},
 		}, service.AssumeRole), shownRole, "Credentials", "AssumedRoleUser"),
 		query.Recorded(query.Define(query.Row{
-			Name: "AssumeRoleWithWebIdentity", Request: []string{"RoleArn", "RoleSessionName", "PolicyArns", "Policy", "DurationSeconds"},
+			Name: "AssumeRoleWithWebIdentity", Effects: effect.ReturnsCredential,
+			Request: []string{"RoleArn", "RoleSessionName", "PolicyArns", "Policy", "DurationSeconds"},
 		}, service.AssumeRoleWithWebIdentity), shownBearer, "Credentials", "SubjectFromWebIdentityToken", "AssumedRoleUser", "Provider", "Audience"),
-		query.Define(query.Row{Name: "GetAccessKeyInfo", Request: []string{"AccessKeyId"}}, service.GetAccessKeyInfo),
-		query.Define(query.Row{Name: "GetCallerIdentity"}, service.GetCallerIdentity),
+		query.Define(query.Row{Name: "GetAccessKeyInfo", Effects: effect.ReadsMetadata, Request: []string{"AccessKeyId"}}, service.GetAccessKeyInfo),
+		query.Define(query.Row{Name: "GetCallerIdentity", Effects: effect.ReadsMetadata}, service.GetCallerIdentity),
 		query.Recorded(query.Define(query.Row{
-			Name: "GetFederationToken", Request: []string{"Name", "PolicyArns", "Policy", "DurationSeconds", "Tags"},
+			Name: "GetFederationToken", Effects: effect.ReturnsCredential,
+			Request: []string{"Name", "PolicyArns", "Policy", "DurationSeconds", "Tags"},
 		}, service.GetFederationToken), shownFederated, "Credentials", "FederatedUser"),
-		query.Recorded(query.Define(query.Row{Name: "GetSessionToken", Request: []string{"DurationSeconds"}}, service.GetSessionToken),
-			shownSession, "Credentials"),
+		query.Recorded(query.Define(query.Row{
+			Name: "GetSessionToken", Effects: effect.ReturnsCredential, Request: []string{"DurationSeconds"},
+		}, service.GetSessionToken), shownSession, "Credentials"),
 	})
 })
 

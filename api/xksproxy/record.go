@@ -7,11 +7,21 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/pipeline"
 )
 
 // eventSource is the eventSource of the records: the service that callers sign for.
 const eventSource = xks.Service + ".amazonaws.com"
+
+// Events returns the events that the proxy records, with their effects.
+func Events() map[effect.Event]effect.Set {
+	all := map[effect.Event]effect.Set{{Source: eventSource, Name: healthCheck.name}: healthCheck.effects}
+	for _, op := range operations {
+		all[effect.Event{Source: eventSource, Name: op.name}] = op.effects
+	}
+	return all
+}
 
 // Describe implements pipeline.Operation. The record goes to the account that owns the key, or else to the
 // operator's account.
@@ -44,7 +54,7 @@ func (x *exchange) Describe(r *pipeline.Request, record *audit.Record, _ any) {
 
 // UsedKey implements pipeline.KeyUser.
 func (x *exchange) UsedKey() (*fsm.Key, string) {
-	if x.kms == nil || x.operation != xks.Encrypt && x.operation != xks.Decrypt {
+	if x.kms == nil || !x.effects.Has(effect.UsesKey) {
 		return nil, ""
 	}
 	return x.kms, "external key store " + x.store.Name

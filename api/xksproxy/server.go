@@ -13,6 +13,7 @@ import (
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/region"
@@ -94,6 +95,7 @@ type exchange struct {
 	body []byte
 
 	path, operation, key string // as the URL names them; path is the store's
+	effects              effect.Set
 	perform              func(*exchange, context.Context, *fsm.State) (any, error)
 	store                *fsm.ServedStore
 	in                   *request
@@ -105,15 +107,21 @@ type exchange struct {
 	failed               bool   // on this side
 }
 
-// operations are the operations on a key, by the last part of the path.
-var operations = map[string]struct {
+// row is an operation.
+type row struct {
 	name    string
+	effects effect.Set
 	perform func(*exchange, context.Context, *fsm.State) (any, error)
-}{
-	"metadata": {xks.GetKeyMetadata, (*exchange).keyMetadata},
-	"encrypt":  {xks.Encrypt, (*exchange).encrypt},
-	"decrypt":  {xks.Decrypt, (*exchange).decrypt},
 }
+
+// operations are the operations on a key, by the last part of the path.
+var operations = map[string]row{
+	"metadata": {xks.GetKeyMetadata, effect.ReadsMetadata, (*exchange).keyMetadata},
+	"encrypt":  {xks.Encrypt, effect.UsesKey, (*exchange).encrypt},
+	"decrypt":  {xks.Decrypt, effect.UsesKey | effect.ReleasesPlaintext, (*exchange).decrypt},
+}
+
+var healthCheck = row{xks.GetHealthStatus, effect.ReadsMetadata, (*exchange).healthStatus}
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -143,13 +151,20 @@ func (x *exchange) Read(r *pipeline.Request) error {
 // split reads what follows the path of a store: health, or keys/<id>/<operation>.
 func (x *exchange) split(rest string) bool {
 	if rest == "health" {
-		x.operation, x.perform = xks.GetHealthStatus, (*exchange).healthStatus
+		x.choose(healthCheck)
 		return true
 	}
 	rest, ok := strings.CutPrefix(rest, "keys/")
 	id, last, both := strings.Cut(rest, "/")
-	x.key, x.operation, x.perform = id, operations[last].name, operations[last].perform
+	x.key = id
+	x.choose(operations[last])
 	return ok && both && x.operation != "" && id != ""
+}
+
+func (x *exchange) choose(op row) {
+	x.operation = op.name
+	x.effects = op.effects
+	x.perform = op.perform
 }
 
 // Decode implements pipeline.Protocol. The body is parsed only for a caller who is known.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/jsonapi"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/base/errkind"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/region"
@@ -31,8 +32,9 @@ type Region struct {
 // APIs returns the tables. They are two, since a search costs more and has a lower rate.
 func (g *Region) APIs() []*jsonapi.API {
 	search := jsonapi.Define(g.searchEvents, "KeyId", "Principal", "Username", "EventName", "EventSource", "EventId", "AccessKeyId",
-		"ErrorCode", "ReadOnly", "StartTime", "EndTime", "MaxResults")
-	counts := jsonapi.Define(g.getUsage, "KeyId", "StartTime", "EndTime", "Period", "Operations")
+		"ErrorCode", "ReadOnly", "StartTime", "EndTime", "MaxResults").With(effect.ReadsMetadata)
+	counts := jsonapi.Define(g.getUsage, "KeyId", "StartTime", "EndTime", "Period", "Operations").
+		With(effect.ReadsMetadata)
 	search.Permission, counts.Permission = permission, permission
 	const source = "trent.amazonaws.com"
 	return []*jsonapi.API{

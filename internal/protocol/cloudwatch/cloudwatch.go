@@ -15,6 +15,7 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
@@ -31,9 +32,10 @@ type Region struct {
 // API returns the table of operations.
 func (g *Region) API() *jsonapi.API {
 	ops := map[string]*jsonapi.Operation{
-		"ListMetrics":         jsonapi.Define(g.listMetrics, "Namespace", "MetricName"),
-		"GetMetricStatistics": jsonapi.Define(g.getMetricStatistics, "Namespace", "MetricName", "StartTime", "EndTime", "Period"),
-		"GetMetricData":       jsonapi.Define(g.getMetricData, "StartTime", "EndTime"),
+		"ListMetrics": jsonapi.Define(g.listMetrics, "Namespace", "MetricName").With(effect.ReadsMetadata),
+		"GetMetricStatistics": jsonapi.Define(g.getMetricStatistics, "Namespace", "MetricName", "StartTime", "EndTime", "Period").
+			With(effect.ReadsMetadata),
+		"GetMetricData": jsonapi.Define(g.getMetricData, "StartTime", "EndTime").With(effect.ReadsMetadata),
 	}
 	for name, op := range ops {
 		op.Permission = "cloudwatch:" + name

@@ -9,6 +9,7 @@ import (
 
 	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 )
 
@@ -20,7 +21,8 @@ type sessions struct{ *region.Service }
 // API returns the table of operations. They need no permission: a session has its caller's.
 func API(service *region.Service) *jsonapi.API {
 	s := sessions{service}
-	create, revoke := jsonapi.Define(s.create), jsonapi.Define(s.revoke)
+	create := jsonapi.Define(s.create).With(effect.ReturnsCredential | effect.Changes | effect.Transient)
+	revoke := jsonapi.Define(s.revoke).With(effect.RevokesRights | effect.Transient)
 	create.Unrestricted, revoke.Unrestricted = true, true
 	create.Response = create.Output.MustSelect("AccessKeyId", "Expiration")
 	create.Wipe = func(out any) { out.(*region.SessionCredentials).SecretAccessKey.Wipe() }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/protocol/kmip/ttlv"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/internal/service/secrets"
@@ -33,31 +34,41 @@ type operation struct {
 	needs secrets.Action
 	// makes is the number of objects that it creates.
 	makes   int
+	effects effect.Set
 	perform func(*call, context.Context) error
 }
 
 // operations is a function, since Query reads the table that it is in.
 func operations() [18]operation {
 	return [...]operation{
-		{0x01, "Create", 0, "", 1, (*call).create},
-		{0x02, "CreateKeyPair", 0, "", 2, (*call).createKeyPair},
-		{0x03, "Register", 0, "", 1, (*call).register},
-		{0x04, "ReKey", 0, secrets.UpdateSecret, 1, (*call).rekey},
-		{opLocate, "Locate", 0, secrets.ListSecrets, 0, (*call).locate},
-		{opGet, "Get", 0, secrets.GetSecretValue, 0, (*call).get},
-		{opGetAttributes, "GetAttributes", 0, secrets.DescribeSecret, 0, (*call).getAttributes},
-		{opGetAttributeList, "GetAttributeList", 0, secrets.DescribeSecret, 0, (*call).getAttributeList},
-		{0x0D, "AddAttribute", 0, secrets.UpdateSecret, 0, (*call).addAttribute},
-		{0x0E, "ModifyAttribute", 0, secrets.UpdateSecret, 0, (*call).modifyAttribute},
-		{0x0F, "DeleteAttribute", 0, secrets.UpdateSecret, 0, (*call).deleteAttribute},
-		{0x12, "Activate", 0, secrets.UpdateSecret, 0, (*call).activate},
-		{0x13, "Revoke", 0, secrets.UpdateSecret, 0, (*call).revoke},
-		{0x14, "Destroy", 0, secrets.DestroySecret, 0, (*call).destroy},
-		{0x18, "Query", 0, "", 0, (*call).query},
-		{0x1E, "DiscoverVersions", 1, "", 0, (*call).discoverVersions},
-		{0x1F, "Encrypt", 2, secrets.UseSecret, 0, (*call).encrypt},
-		{0x20, "Decrypt", 2, secrets.UseSecret, 0, (*call).decrypt},
+		{0x01, "Create", 0, "", 1, effect.UsesKey | effect.Changes, (*call).create},
+		{0x02, "CreateKeyPair", 0, "", 2, effect.UsesKey | effect.Changes, (*call).createKeyPair},
+		{0x03, "Register", 0, "", 1, effect.UsesKey | effect.Changes, (*call).register},
+		{0x04, "ReKey", 0, secrets.UpdateSecret, 1, effect.UsesKey | effect.RevokesRights, (*call).rekey},
+		{opLocate, "Locate", 0, secrets.ListSecrets, 0, effect.ReadsMetadata, (*call).locate},
+		{opGet, "Get", 0, secrets.GetSecretValue, 0, effect.UsesKey | effect.ReleasesPlaintext, (*call).get},
+		{opGetAttributes, "GetAttributes", 0, secrets.DescribeSecret, 0, effect.ReadsMetadata, (*call).getAttributes},
+		{opGetAttributeList, "GetAttributeList", 0, secrets.DescribeSecret, 0, effect.ReadsMetadata, (*call).getAttributeList},
+		{0x0D, "AddAttribute", 0, secrets.UpdateSecret, 0, effect.Changes, (*call).addAttribute},
+		{0x0E, "ModifyAttribute", 0, secrets.UpdateSecret, 0, effect.Changes, (*call).modifyAttribute},
+		{0x0F, "DeleteAttribute", 0, secrets.UpdateSecret, 0, effect.Changes, (*call).deleteAttribute},
+		{0x12, "Activate", 0, secrets.UpdateSecret, 0, effect.GrantsRights, (*call).activate},
+		{0x13, "Revoke", 0, secrets.UpdateSecret, 0, effect.RevokesRights, (*call).revoke},
+		{0x14, "Destroy", 0, secrets.DestroySecret, 0, effect.Destroys, (*call).destroy},
+		{0x18, "Query", 0, "", 0, effect.ReadsMetadata, (*call).query},
+		{0x1E, "DiscoverVersions", 1, "", 0, effect.ReadsMetadata, (*call).discoverVersions},
+		{0x1F, "Encrypt", 2, secrets.UseSecret, 0, effect.UsesKey, (*call).encrypt},
+		{0x20, "Decrypt", 2, secrets.UseSecret, 0, effect.UsesKey | effect.ReleasesPlaintext, (*call).decrypt},
 	}
+}
+
+// Events returns the events that the operations record, with their effects.
+func Events() map[effect.Event]effect.Set {
+	all := map[effect.Event]effect.Set{}
+	for _, op := range operations() {
+		all[effect.Event{Source: eventSource, Name: op.name}] = op.effects
+	}
+	return all
 }
 
 func operationOf(code int64) operation {
@@ -126,7 +137,7 @@ func (c *call) Authorize(*pipeline.Request) error { return nil }
 
 // Throttle implements pipeline.Metered: what reads or stores a value counts like Decrypt.
 func (c *call) Throttle(ctx context.Context, r *pipeline.Request, stage pipeline.Stage) error {
-	if stage == pipeline.TargetQuotas && (c.op.makes > 0 || c.op.needs == secrets.GetSecretValue || c.op.needs == secrets.UseSecret) {
+	if stage == pipeline.TargetQuotas && c.op.effects.Has(effect.UsesKey) {
 		return c.cfg.Charge(ctx, r)
 	}
 	return nil
@@ -171,7 +182,7 @@ func (c *call) commit(ctx context.Context, changes ...secrets.Change) error {
 // Describe implements pipeline.Operation.
 func (c *call) Describe(r *pipeline.Request, record *audit.Record, _ any) {
 	record.EventSource = eventSource
-	record.ReadOnly = c.op.makes == 0 && c.op.needs != secrets.UpdateSecret && c.op.needs != secrets.DestroySecret
+	record.ReadOnly = c.op.effects.ReadOnly()
 	secrets.Record(&r.Call, record)
 }
 

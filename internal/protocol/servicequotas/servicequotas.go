@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/api/jsonapi"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/shape"
@@ -25,11 +26,11 @@ func API(source Source) *jsonapi.API {
 	return &jsonapi.API{
 		Target: "ServiceQuotasV20190624.", Service: "servicequotas", Source: "servicequotas.amazonaws.com", Rate: 10,
 		Operations: map[string]*jsonapi.Operation{
-			"ListServices":                jsonapi.Define(listServices),
-			"ListServiceQuotas":           jsonapi.Define(applied.list, "ServiceCode", "QuotaCode"),
-			"ListAWSDefaultServiceQuotas": jsonapi.Define(defaults.list, "ServiceCode"),
-			"GetServiceQuota":             jsonapi.Define(applied.get, "ServiceCode", "QuotaCode"),
-			"GetAWSDefaultServiceQuota":   jsonapi.Define(defaults.get, "ServiceCode", "QuotaCode"),
+			"ListServices":                jsonapi.Define(listServices).With(effect.ReadsMetadata),
+			"ListServiceQuotas":           jsonapi.Define(applied.list, "ServiceCode", "QuotaCode").With(effect.ReadsMetadata),
+			"ListAWSDefaultServiceQuotas": jsonapi.Define(defaults.list, "ServiceCode").With(effect.ReadsMetadata),
+			"GetServiceQuota":             jsonapi.Define(applied.get, "ServiceCode", "QuotaCode").With(effect.ReadsMetadata),
+			"GetAWSDefaultServiceQuota":   jsonapi.Define(defaults.get, "ServiceCode", "QuotaCode").With(effect.ReadsMetadata),
 		},
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/shape"
@@ -20,12 +21,13 @@ import (
 // API returns the table of operations.
 func API(keyARN func(*fsm.Key) string) *jsonapi.API {
 	ops := map[string]*jsonapi.Operation{
-		"GetResources": jsonapi.Define(resources(keyARN).get, "TagFilters", "ResourceTypeFilters", "ResourceARNList", "ResourcesPerPage"),
-		"GetTagKeys":   jsonapi.Define(getTagKeys),
-		"GetTagValues": jsonapi.Define(getTagValues, "Key"),
+		"GetResources": jsonapi.Define(resources(keyARN).get, "TagFilters", "ResourceTypeFilters", "ResourceARNList", "ResourcesPerPage").
+			With(effect.ReadsMetadata),
+		"GetTagKeys":   jsonapi.Define(getTagKeys).With(effect.ReadsMetadata),
+		"GetTagValues": jsonapi.Define(getTagValues, "Key").With(effect.ReadsMetadata),
 
-		"TagResources":   jsonapi.DefineChange(tagResources, "ResourceARNList", "Tags"),
-		"UntagResources": jsonapi.DefineChange(untagResources, "ResourceARNList", "TagKeys"),
+		"TagResources":   jsonapi.DefineChange(tagResources, "ResourceARNList", "Tags").With(effect.ChangesRights),
+		"UntagResources": jsonapi.DefineChange(untagResources, "ResourceARNList", "TagKeys").With(effect.ChangesRights),
 	}
 	for name, op := range ops {
 		op.Permission = "tag:" + name

@@ -12,6 +12,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/internal/service/secrets"
 	"github.com/trentkms/trent/region"
@@ -52,7 +53,8 @@ type exchange struct {
 // route is what a path and a method mean.
 type route struct {
 	// event is the name in the audit log, unless prepare finds another.
-	event string
+	event   string
+	effects effect.Set
 	// prepare reads the parameters and makes the plan. It runs before the request is authorized, so what
 	// it finds in the state must not reach the client yet.
 	prepare func(x *exchange) (plan, error)
@@ -238,7 +240,7 @@ func (x *exchange) Describe(r *pipeline.Request, record *audit.Record, out any) 
 		return
 	}
 	secrets.Record(&r.Call, record)
-	record.ReadOnly = x.http != nil && (x.http.Method == http.MethodGet || x.http.Method == methodList)
+	record.ReadOnly = x.route.effects.ReadOnly()
 	if x.plan.describe != nil {
 		x.plan.describe(record)
 	}

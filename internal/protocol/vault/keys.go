@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/shape"
@@ -17,11 +18,11 @@ import (
 
 // keyRoutes are those below keys/NAME.
 var keyRoutes = map[string]route{
-	"read ":        {event: "DescribeKey", prepare: readKey},
-	"write ":       {event: "CreateKey", prepare: createKey},
-	"delete ":      {event: "ScheduleKeyDeletion", prepare: deleteKey},
-	"write rotate": {event: "RotateKeyOnDemand", prepare: rotateKey},
-	"write config": {event: "TagResource", prepare: configureKey},
+	"read ":        {event: "DescribeKey", effects: effect.ReadsMetadata, prepare: readKey},
+	"write ":       {event: "CreateKey", effects: effect.Changes, prepare: createKey},
+	"delete ":      {event: "ScheduleKeyDeletion", effects: effect.Destroys, prepare: deleteKey},
+	"write rotate": {event: "RotateKeyOnDemand", effects: effect.Changes, prepare: rotateKey},
+	"write config": {event: "TagResource", effects: effect.ChangesRights, prepare: configureKey},
 }
 
 // keyType is a type of transit key in the terms of KMS. name is what a version's public key is called.
@@ -237,14 +238,14 @@ func deleteKey(x *exchange) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	schedule := route{event: "ScheduleKeyDeletion", prepare: func(part *exchange) (plan, error) {
+	schedule := route{event: "ScheduleKeyDeletion", effects: effect.Destroys, prepare: func(part *exchange) (plan, error) {
 		p := part.kms("ScheduleKeyDeletion", &region.ScheduleKeyDeletionInput{KeyID: k.ID, PendingWindowInDays: 30}, nil)
 		if st := part.r.Call.State; st.Key(k.Account, k.ID) != nil {
 			p.check = checkDeletion(st, st.Key(k.Account, k.ID))
 		}
 		return p, nil
 	}}
-	free := route{event: "DeleteAlias", name: x.route.name, prepare: func(part *exchange) (plan, error) {
+	free := route{event: "DeleteAlias", effects: effect.ChangesRights, name: x.route.name, prepare: func(part *exchange) (plan, error) {
 		p := part.kms("DeleteAlias", &region.DeleteAliasInput{AliasName: alias}, nil)
 		switch _, now, _ := part.find(); {
 		case now == nil:

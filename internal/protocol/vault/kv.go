@@ -12,23 +12,24 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/service/secrets"
 	"github.com/trentkms/trent/region/shape"
 )
 
 // A secret of KV has its path as its ID and the JSON object "data" as its value.
 var kvRoutes = map[string]route{
-	"read config":     {event: "DescribeMount", prepare: readConfig},
-	"read data":       {event: "GetSecretValue", prepare: readData},
-	"write data":      {event: "PutSecretValue", prepare: writeData},
-	"delete data":     {event: "DestroySecret", prepare: markVersions(secrets.DestroySecret, softDelete, true)},
-	"write delete":    {event: "DestroySecret", prepare: markVersions(secrets.DestroySecret, softDelete, false)},
-	"write undelete":  {event: "UndeleteSecret", prepare: markVersions(secrets.UndeleteSecret, undelete, false)},
-	"write destroy":   {event: "DestroySecret", prepare: markVersions(secrets.DestroySecret, destroy, false)},
-	"read metadata":   {event: "DescribeSecret", prepare: readMetadata},
-	"write metadata":  {event: "UpdateSecret", prepare: writeMetadata},
-	"delete metadata": {event: "DestroySecret", prepare: deleteMetadata},
-	"list metadata":   {event: "ListSecrets", prepare: listSecrets},
+	"read config":     {event: "DescribeMount", effects: effect.ReadsMetadata, prepare: readConfig},
+	"read data":       {event: "GetSecretValue", effects: effect.UsesKey | effect.ReleasesPlaintext, prepare: readData},
+	"write data":      {event: "PutSecretValue", effects: effect.UsesKey | effect.Changes, prepare: writeData},
+	"delete data":     {event: "DestroySecret", effects: effect.Destroys, prepare: markVersions(secrets.DestroySecret, softDelete, true)},
+	"write delete":    {event: "DestroySecret", effects: effect.Destroys, prepare: markVersions(secrets.DestroySecret, softDelete, false)},
+	"write undelete":  {event: "UndeleteSecret", effects: effect.Rescues, prepare: markVersions(secrets.UndeleteSecret, undelete, false)},
+	"write destroy":   {event: "DestroySecret", effects: effect.Destroys, prepare: markVersions(secrets.DestroySecret, destroy, false)},
+	"read metadata":   {event: "DescribeSecret", effects: effect.ReadsMetadata, prepare: readMetadata},
+	"write metadata":  {event: "UpdateSecret", effects: effect.ChangesRights, prepare: writeMetadata},
+	"delete metadata": {event: "DestroySecret", effects: effect.Destroys, prepare: deleteMetadata},
+	"list metadata":   {event: "ListSecrets", effects: effect.ReadsMetadata, prepare: listSecrets},
 }
 
 // The attributes that hold KV's metadata.

@@ -66,7 +66,7 @@ func (x *exchange) decodeLogin() error {
 	role, secret := "role_id", "secret_id"
 	if x.given.jwt = x.params.values[role] == nil && x.params.values[secret] == nil; x.given.jwt {
 		role, secret = "role", "jwt"
-		x.route.event = "AssumeRoleWithWebIdentity"
+		x.route.event = jwtLoginEvent
 	}
 	// Vault's command sends a file, as in jwt=@token, with its last line break.
 	x.given.role, x.given.secret = strings.TrimSpace(x.params.text(role)), strings.TrimSpace(x.params.text(secret))
@@ -163,7 +163,7 @@ func (x *exchange) assumeRole() (plan, error) {
 // describeLogin shows the ID under which the records of the new token will stand.
 func (x *exchange) describeLogin(l *fsm.Login) func(*audit.Record) {
 	return func(record *audit.Record) {
-		record.EventSource = "sts.amazonaws.com"
+		record.EventSource = loginSource
 		if l.ID != "" && record.ErrorCode == "" {
 			record.ResponseElements = appendJSON(nil, object{"credentials": object{"accessKeyId": l.ID, "expiration": timeOf(l.Expires)}})
 		}

@@ -5,12 +5,15 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region/fault"
 )
 
+var mountQuery = route{event: "DescribeMount", effects: effect.ReadsMetadata, prepare: describeMount}
+
 // mountRoute has the queries with which clients find out what kind of mount they use.
 func mountRoute(verb, path string) route {
-	found := route{event: "DescribeMount", prepare: describeMount}
+	found := mountQuery
 	if rest, ok := strings.CutPrefix(path, "internal/ui/mounts/"); ok && verb == "read" {
 		found.mount, _, _ = strings.Cut(rest, "/")
 		return found

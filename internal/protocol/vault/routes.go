@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region/fault"
 )
 
@@ -52,6 +54,24 @@ func routeOf(r *http.Request) route {
 		return route{event: "Unsupported", prepare: unsupported, otherLogin: otherLogins.MatchString(r.URL.Path)}
 	}
 	return found
+}
+
+// Events returns the events that the routes record, with their effects: 0 where two routes disagree.
+func Events() map[effect.Event]effect.Set {
+	all := map[effect.Event]effect.Set{
+		{Source: loginSource, Name: loginEvent}:    loginEffects,
+		{Source: loginSource, Name: jwtLoginEvent}: loginEffects,
+	}
+	for _, routes := range []map[string]route{transitRoutes, keyRoutes, kvRoutes, tokenRoutes, {"": mountQuery}} {
+		for _, r := range routes {
+			e := effect.Event{Source: audit.EventSourceKMS, Name: r.event}
+			if other, shared := all[e]; shared && other != r.effects {
+				r.effects = 0
+			}
+			all[e] = r.effects
+		}
+	}
+	return all
 }
 
 // otherLogins matches the logins of userpass, LDAP, Okta and RADIUS, which name the user, and the first

@@ -8,21 +8,30 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/iam"
 )
 
 var tokenRoutes = map[string]route{
-	"read token/lookup-self":  {event: "LookupToken", prepare: lookupSelf},
-	"write token/lookup-self": {event: "LookupToken", prepare: lookupSelf},
-	"write token/renew-self":  {event: "RenewToken", prepare: renewSelf},
-	"write token/revoke-self": {event: "RevokeToken", prepare: revokeSelf},
+	"read token/lookup-self":  {event: "LookupToken", effects: effect.ReadsMetadata, prepare: lookupSelf},
+	"write token/lookup-self": {event: "LookupToken", effects: effect.ReadsMetadata, prepare: lookupSelf},
+	"write token/renew-self":  {event: "RenewToken", effects: effect.Changes | effect.Transient, prepare: renewSelf},
+	"write token/revoke-self": {event: "RevokeToken", effects: effect.RevokesRights | effect.Transient, prepare: revokeSelf},
 }
+
+// A login is recorded as an event of STS, under a name that says how the client has logged in.
+const (
+	loginSource   = "sts.amazonaws.com"
+	loginEvent    = "Login"
+	jwtLoginEvent = "AssumeRoleWithWebIdentity"
+	loginEffects  = effect.ReturnsCredential | effect.Changes | effect.Transient // a restore ends all logins
+)
 
 // authRoute reads a path below auth.
 func authRoute(verb, path string) route {
 	if mount, ok := strings.CutSuffix(strings.TrimSuffix(path, "/"), "/login"); ok && verb == "write" {
-		return route{event: "Login", prepare: login, login: true, mount: mount}
+		return route{event: loginEvent, effects: loginEffects, prepare: login, login: true, mount: mount}
 	}
 	return tokenRoutes[verb+" "+path]
 }

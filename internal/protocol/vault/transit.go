@@ -7,39 +7,42 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/shape"
 )
 
+// transitRoutes are those below the transit mount, by verb and kind, but for keyRoutes.
+var transitRoutes = map[string]route{
+	"list keys":     {event: "ListAliases", effects: effect.ReadsMetadata, prepare: listKeys},
+	"write random":  {event: "GenerateRandom", effects: effect.UsesKey, prepare: random},
+	"write datakey": {event: "GenerateDataKey", effects: effect.UsesKey | effect.ReleasesPlaintext, prepare: dataKey},
+	"write sign":    {event: "Sign", effects: effect.UsesKey, prepare: batched(sign)},
+	"write verify":  {event: "Verify", effects: effect.UsesKey, prepare: batched(verify)},
+	"write hmac":    {event: "GenerateMac", effects: effect.UsesKey, prepare: batched(generateMAC)},
+	"write encrypt": {event: "Encrypt", effects: effect.UsesKey, prepare: upsert},
+	"write decrypt": {event: "Decrypt", effects: effect.UsesKey | effect.ReleasesPlaintext, prepare: batched(decrypt)},
+	"write rewrap":  {event: "ReEncrypt", effects: effect.UsesKey, prepare: batched(rewrap)},
+}
+
 // transitRoute reads a path below the transit mount: KIND/NAME/OPTION, with a few exceptions.
-func transitRoute(verb, path string) (found route) {
+func transitRoute(verb, path string) route {
 	kind, rest, _ := strings.Cut(path, "/")
 	name, option, _ := strings.Cut(rest, "/")
-	switch key := verb + " " + kind; {
-	case key == "write random":
-		found, name, option = route{event: "GenerateRandom", prepare: random}, "", rest
-	case key == "write datakey" && (name == "plaintext" || name == "wrapped"):
-		found, name, option = route{event: "GenerateDataKey", prepare: dataKey}, option, name
-	case key == "list keys" && rest == "":
-		found = route{event: "ListAliases", prepare: listKeys}
+	found := transitRoutes[verb+" "+kind]
+	switch {
+	case kind == "random":
+		name, option = "", rest
+	case kind == "datakey" && (name == "plaintext" || name == "wrapped"):
+		name, option = option, name
 	case kind == "export", kind == "backup", kind == "byok-export":
 		found = route{event: "Unsupported", prepare: func(*exchange) (plan, error) { return plan{}, invalid(neverLeaves) }}
-	case kind == "keys":
+	case kind == "keys" && (verb != "list" || rest != ""):
 		found = keyRoutes[verb+" "+option]
-	case key == "write sign":
-		found = route{event: "Sign", prepare: batched(sign)}
-	case key == "write verify":
-		found = route{event: "Verify", prepare: batched(verify)}
-	case key == "write hmac":
-		found = route{event: "GenerateMac", prepare: batched(generateMAC)}
-	case option != "":
-	case key == "write encrypt":
-		found = route{event: "Encrypt", prepare: upsert}
-	case key == "write decrypt":
-		found = route{event: "Decrypt", prepare: batched(decrypt)}
-	case key == "write rewrap":
-		found = route{event: "ReEncrypt", prepare: batched(rewrap)}
+	case kind == "sign", kind == "verify", kind == "hmac": // the option is the hash
+	case kind == "datakey", option != "":
+		found = route{}
 	}
 	found.name, found.option = name, option
 	return found
@@ -135,7 +138,7 @@ func upsert(x *exchange) (plan, error) {
 		p.do = func(ctx context.Context, _ any) (any, error) { return x.part(ctx, item, values) }
 	}
 	return plan{parts: true, do: func(ctx context.Context, _ any) (any, error) {
-		if _, err := x.part(ctx, route{event: "CreateKey", name: x.route.name, prepare: ensureKey}, nil); err != nil {
+		if _, err := x.part(ctx, route{event: "CreateKey", effects: effect.Changes, name: x.route.name, prepare: ensureKey}, nil); err != nil {
 			return nil, err
 		}
 		return p.do(ctx, nil)

@@ -28,7 +28,6 @@ import (
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/soft"
 	"github.com/trentkms/trent/internal/base/memory"
-	"github.com/trentkms/trent/internal/protocol/consolesession"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/internal/server/continuous"
 	"github.com/trentkms/trent/region"
@@ -226,7 +225,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 		Service: n.service, Audit: n.audit, Logger: log, Metrics: m,
 		MaxInFlight: cfg.Limits.MaxInFlight, Timeout: cfg.Limits.Timeout, Limits: n.limits.Limits,
 		Quotas: cfg.Limits.Quotas, Lessor: lessor{n.members}, Operator: &api.OperatorAPI{Handler: n.adminHandler(), TrustRoot: cfg.Dev},
-		Services: append(n.services(), consolesession.API(n.service)), FindRecords: n.findOwn, Usage: n.usage,
+		Services: n.services(), FindRecords: n.findOwn, Usage: n.usage,
 		PassOn: cfg.Dev || cfg.Federation != nil && cfg.Federation.OneEndpoint,
 	})
 	n.proxy = n.openProxy()

@@ -6,12 +6,13 @@ import (
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/internal/protocol/cloudwatch"
+	"github.com/trentkms/trent/internal/protocol/consolesession"
 	"github.com/trentkms/trent/internal/protocol/servicequotas"
 	"github.com/trentkms/trent/internal/protocol/tagging"
 	"github.com/trentkms/trent/internal/service/operator"
 )
 
-// services are the APIs by which accounts read their records, quotas, tags and metrics.
+// services are all JSON services beside KMS: records, quotas, tags, metrics and console sessions.
 func (n *Node) services() []*jsonapi.API {
 	quotas := func(ctx context.Context, account string) (operator.ShownQuotas, error) {
 		return backend{n}.Quotas(ctx, account, false)
@@ -20,5 +21,6 @@ func (n *Node) services() []*jsonapi.API {
 	for _, op := range api.Operations() {
 		metrics.Operations = append(metrics.Operations, op.Name)
 	}
-	return append(n.auditAPIs(), servicequotas.API(quotas), tagging.API(n.service.KeyARN), metrics.API())
+	return append(n.auditAPIs(), servicequotas.API(quotas), tagging.API(n.service.KeyARN), metrics.API(),
+		consolesession.API(n.service))
 }

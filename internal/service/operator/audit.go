@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/base/errkind"
 )
 
 // The audit logs of all nodes.
 var (
-	LookupEvents = row("GET /v1/audit", "LookupEvents", Policy, "audit lookup",
+	LookupEvents = row("GET /v1/audit", "LookupEvents", Policy, effect.ReadsMetadata, "audit lookup",
 		func(ctx context.Context, b *Backend, in AuditQuery) (FoundRecords, error) {
 			f, err := in.resolve(ctx, b, false)
 			if err != nil {
@@ -21,7 +22,7 @@ var (
 			f.Cursor = in.Cursor
 			return b.Node.LookupEvents(ctx, f)
 		})
-	ListKeyUses = row("GET /v1/audit/uses", "ListKeyUses", Policy, "audit uses",
+	ListKeyUses = row("GET /v1/audit/uses", "ListKeyUses", Policy, effect.ReadsMetadata, "audit uses",
 		func(ctx context.Context, b *Backend, in AuditQuery) (KeyUses, error) {
 			if in.Key == "" {
 				return KeyUses{}, errkind.Invalid.New("key: give the alias, id or ARN of a key")
@@ -32,7 +33,7 @@ var (
 			}
 			return b.Node.KeyUses(ctx, f), nil
 		})
-	TailEvents = row("GET /v1/audit/tail", "TailEvents", Policy, "audit tail",
+	TailEvents = row("GET /v1/audit/tail", "TailEvents", Policy, effect.ReadsMetadata, "audit tail",
 		func(ctx context.Context, b *Backend, in AuditQuery) (Stream, error) {
 			f, err := in.resolve(ctx, b, true)
 			if err != nil {

@@ -9,25 +9,30 @@ import (
 	"net/http"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/base/errkind"
 	"github.com/trentkms/trent/region"
 )
 
 // The two-person rule.
 var (
-	ListConfirmations = row("GET /v1/confirmations", "ListConfirmations", Policy, "operator confirmations list",
+	ListConfirmations = row("GET /v1/confirmations", "ListConfirmations", Policy,
+		effect.ReadsMetadata, "operator confirmations list",
 		func(ctx context.Context, b *Backend, _ None) ([]region.WaitingAct, error) {
 			return b.Service.WaitingActs(ctx)
 		})
-	RequireConfirmations = row("PUT /v1/confirmations", "RequireConfirmations", Named, "operator confirmations require",
+	RequireConfirmations = row("PUT /v1/confirmations", "RequireConfirmations", Named,
+		effect.ChangesRights, "operator confirmations require",
 		func(ctx context.Context, b *Backend, in ConfirmationRule) (None, error) {
 			if b.Service.State().FeatureLevel() < fsm.LevelConfirmations {
 				return None{}, errors.New("not all nodes support confirmations yet; upgrade them first")
 			}
 			return None{}, b.Service.RequireConfirmations(ctx, in.Required)
 		}).irreversibleIf(always)
-	ConfirmAct  = row("POST /v1/confirmations/{id}", "ConfirmAct", Named, "operator confirmations confirm", confirm)
-	WithdrawAct = row("DELETE /v1/confirmations/{id}", "WithdrawAct", Named, "operator confirmations withdraw",
+	ConfirmAct = row("POST /v1/confirmations/{id}", "ConfirmAct", Named,
+		effect.Changes, "operator confirmations confirm", confirm)
+	WithdrawAct = row("DELETE /v1/confirmations/{id}", "WithdrawAct", Named,
+		effect.RevokesRights, "operator confirmations withdraw",
 		func(ctx context.Context, b *Backend, in ByID) (None, error) {
 			return None{}, b.Service.EndAct(ctx, in.ID, "WithdrawAct")
 		})

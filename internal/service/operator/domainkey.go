@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/base/errkind"
 	"github.com/trentkms/trent/region/membership"
 )
@@ -12,30 +13,36 @@ import (
 // The domain key, recovery keys and snapshots.
 var (
 	// A snapshot is sealed: the key that opens it does not come with it.
-	SaveSnapshot = row("POST /v1/snapshot", "SaveSnapshot", Policy, "operator snapshot save",
+	SaveSnapshot = row("POST /v1/snapshot", "SaveSnapshot", Policy, effect.Exports, "operator snapshot save",
 		func(ctx context.Context, b *Backend, _ None) (Stream, error) { return b.Node.Snapshot(ctx) })
-	OpenSnapshot = row("POST /v1/snapshot/key", "OpenSnapshot", Socket, "operator snapshot verify",
+	OpenSnapshot = row("POST /v1/snapshot/key", "OpenSnapshot", Socket,
+		effect.ReleasesPlaintext, "operator snapshot verify",
 		func(ctx context.Context, b *Backend, in SealedKey) ([]byte, error) {
 			return b.Node.OpenSnapshotKey(ctx, in)
 		})
-	ListRecoveryKeys = row("GET /v1/recovery-keys", "ListRecoveryKeys", Policy, "operator recovery-key list",
+	ListRecoveryKeys = row("GET /v1/recovery-keys", "ListRecoveryKeys", Policy,
+		effect.ReadsMetadata, "operator recovery-key list",
 		func(ctx context.Context, b *Backend, _ None) ([]membership.RecoveryKeyInfo, error) {
 			return b.Members.RecoveryKeys(ctx)
 		})
 	// The request is the key's SubjectPublicKeyInfo.
-	RegisterRecoveryKey = row("POST /v1/recovery-keys", "RegisterRecoveryKey", Named, "operator recovery-key register",
+	RegisterRecoveryKey = row("POST /v1/recovery-keys", "RegisterRecoveryKey", Named,
+		effect.Exports|effect.ChangesRights, "operator recovery-key register",
 		func(ctx context.Context, b *Backend, in []byte) (membership.RecoveryKeyInfo, error) {
 			return b.Members.AddRecoveryKey(ctx, in)
 		}).irreversibleIf(always)
-	RemoveRecoveryKey = row("DELETE /v1/recovery-keys/{name}", "RemoveRecoveryKey", Policy, "operator recovery-key remove",
+	RemoveRecoveryKey = row("DELETE /v1/recovery-keys/{name}", "RemoveRecoveryKey", Policy,
+		effect.RevokesRights|effect.Destroys, "operator recovery-key remove",
 		func(ctx context.Context, b *Backend, in ByName) (None, error) {
 			return None{}, b.Members.RemoveRecoveryKey(ctx, in.Name)
 		})
-	GetDomainKeyRotation = row("GET /v1/domain-key/rotation", "GetDomainKeyRotation", Policy, "operator rotate-domain-key",
+	GetDomainKeyRotation = row("GET /v1/domain-key/rotation", "GetDomainKeyRotation", Policy,
+		effect.ReadsMetadata, "operator rotate-domain-key",
 		func(ctx context.Context, b *Backend, _ None) (*membership.RotationStatus, error) {
 			return b.Members.Rotation(ctx)
 		})
-	RotateDomainKey = row("POST /v1/domain-key/rotation", "RotateDomainKey", Policy, "operator rotate-domain-key",
+	RotateDomainKey = row("POST /v1/domain-key/rotation", "RotateDomainKey", Policy,
+		effect.RevokesRights|effect.Destroys, "operator rotate-domain-key",
 		func(ctx context.Context, b *Backend, in membership.RotationRequest) (membership.RotationPlan, error) {
 			plan, err := b.Members.RotateDomainKey(ctx, in)
 			if err == nil && len(plan.Blocked) > 0 && confirmed(ctx) { // else the request would count as done

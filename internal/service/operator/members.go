@@ -4,32 +4,34 @@ import (
 	"context"
 	"time"
 
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/base/errkind"
 	"github.com/trentkms/trent/region/membership"
 )
 
 // The members of the region's Raft group.
 var (
-	ListMembers = row("GET /v1/members", "ListMembers", Policy, "operator members",
+	ListMembers = row("GET /v1/members", "ListMembers", Policy, effect.ReadsMetadata, "operator members",
 		func(ctx context.Context, b *Backend, _ None) ([]membership.MemberInfo, error) {
 			return b.Members.List(ctx)
 		})
-	RemoveMember = row("DELETE /v1/members/{id}", "RemoveMember", Policy, "operator remove",
+	RemoveMember = row("DELETE /v1/members/{id}", "RemoveMember", Policy, effect.RevokesRights, "operator remove",
 		func(ctx context.Context, b *Backend, in RemoveMemberRequest) (None, error) {
 			if in.DryRun {
 				return None{}, b.Members.MayRemove(ctx, in.ID)
 			}
 			return None{}, b.Members.Remove(ctx, in.ID)
 		})
-	StepDown = row("POST /v1/step-down", "StepDown", Policy, "operator step-down",
+	StepDown = row("POST /v1/step-down", "StepDown", Policy, effect.Changes, "operator step-down",
 		func(ctx context.Context, b *Backend, _ None) (None, error) { return None{}, b.Members.StepDown(ctx) })
 	// A caller who signs this request has a clock that the region does not believe.
-	SetBackTime = row("POST /v1/region-time", "SetBackTime", Socket, "operator set-back-time",
+	SetBackTime = row("POST /v1/region-time", "SetBackTime", Socket, effect.Changes, "operator set-back-time",
 		func(ctx context.Context, b *Backend, in SetBackTimeRequest) (membership.TimeChange, error) {
 			return b.Members.SetBackTime(ctx, in.DryRun)
 		})
 	// A node that joins gets the domain key.
-	CreateJoinToken = row("POST /v1/join-tokens", "CreateJoinToken", Named, "operator join-token create",
+	CreateJoinToken = row("POST /v1/join-tokens", "CreateJoinToken", Named,
+		effect.ReturnsCredential|effect.Exports|effect.Changes, "operator join-token create",
 		func(ctx context.Context, b *Backend, in JoinTokenRequest) (Token, error) {
 			ttl, err := parseTTL(in.TTL)
 			if err != nil {

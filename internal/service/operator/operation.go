@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 )
 
 const (
@@ -42,6 +43,7 @@ type Operation struct {
 	Pattern string // as http.ServeMux takes it, with one wildcard at most
 	Action  string // the name in policies and audit records, without ActionPrefix
 	Level   Level
+	Effects effect.Set
 	Command string // the command that sends it, for the reference page
 	// Escalates reports whether a request of the level Policy needs a named operator after all. It
 	// may be nil.
@@ -55,8 +57,8 @@ type Operation struct {
 	run               func(ctx context.Context, b *Backend, request any) (any, error)
 }
 
-// ReadOnly reports whether the operation changes nothing. It is false for nil.
-func (o *Operation) ReadOnly() bool { return o != nil && strings.HasPrefix(o.Pattern, "GET ") }
+// ReadOnly reports whether the operation only reads metadata. It is false for nil.
+func (o *Operation) ReadOnly() bool { return o != nil && o.Effects == effect.ReadsMetadata }
 
 // NeedsNamed reports whether no policy can allow a request.
 func (o *Operation) NeedsNamed(path string, body []byte, st *fsm.State) bool {
@@ -87,10 +89,10 @@ var (
 )
 
 // row adds an operation to the table. The program does not start if two patterns conflict.
-func row[Request, Response any](pattern, action string, level Level, command string,
+func row[Request, Response any](pattern, action string, level Level, effects effect.Set, command string,
 	f func(context.Context, *Backend, Request) (Response, error)) Row[Request, Response] {
 	o := &Operation{
-		Pattern: pattern, Action: action, Level: level, Command: command,
+		Pattern: pattern, Action: action, Level: level, Effects: effects, Command: command,
 		request: reflect.TypeFor[Request](), response: reflect.TypeFor[Response](),
 		run: func(ctx context.Context, b *Backend, in any) (any, error) { return f(ctx, b, *in.(*Request)) },
 	}

@@ -2,15 +2,17 @@ package operator
 
 import (
 	"context"
+
+	"github.com/trentkms/trent/internal/base/effect"
 )
 
 // Quotas.
 var (
-	ListQuotas = row("GET /v1/quotas", "ListQuotas", Policy, "operator quotas",
+	ListQuotas = row("GET /v1/quotas", "ListQuotas", Policy, effect.ReadsMetadata, "operator quotas",
 		func(ctx context.Context, b *Backend, in ListQuotasRequest) (ShownQuotas, error) {
 			return b.Node.Quotas(ctx, in.Account, in.Use)
 		})
-	SetQuota = row("PUT /v1/quotas", "SetQuota", Policy, "operator quotas set",
+	SetQuota = row("PUT /v1/quotas", "SetQuota", Policy, effect.ChangesRights, "operator quotas set",
 		func(ctx context.Context, b *Backend, in SetQuotaRequest) (None, error) {
 			return None{}, b.Node.SetQuota(ctx, in)
 		})

@@ -1,9 +1,13 @@
 package operator
 
-import "context"
+import (
+	"context"
+
+	"github.com/trentkms/trent/internal/base/effect"
+)
 
 // ChangeSeal takes no request: the node reads its own configuration file again.
-var ChangeSeal = row("POST /v1/seal", "ChangeSeal", Socket, "operator seal change",
+var ChangeSeal = row("POST /v1/seal", "ChangeSeal", Socket, effect.Changes, "operator seal change",
 	func(ctx context.Context, b *Backend, _ None) (*SealChanged, error) { return b.Node.ChangeSeal(ctx) })
 
 type sealNode interface {

@@ -3,48 +3,59 @@ package operator
 import (
 	"context"
 
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 )
 
 // Served stores. Whoever has a credential of one uses its keys, whatever their policies say.
 var (
-	ListServedStores = row("GET /v1/served-stores", "ListServedStores", Policy, "operator xks list",
+	ListServedStores = row("GET /v1/served-stores", "ListServedStores", Policy,
+		effect.ReadsMetadata, "operator xks list",
 		func(ctx context.Context, b *Backend, _ None) ([]region.ServedStoreInfo, error) {
 			return b.Service.ServedStores(ctx)
 		})
-	CreateServedStore = row("POST /v1/served-stores", "CreateServedStore", Named, "operator xks create",
+	CreateServedStore = row("POST /v1/served-stores", "CreateServedStore", Named,
+		effect.ReturnsCredential|effect.Changes, "operator xks create",
 		func(ctx context.Context, b *Backend, in ServedStoreRequest) (*region.ProxyConfiguration, error) {
 			return b.Service.ServeStore(ctx, in.Name, in.Path)
 		})
-	DeleteServedStore = row("DELETE /v1/served-stores/{name}", "DeleteServedStore", Policy, "operator xks delete",
+	DeleteServedStore = row("DELETE /v1/served-stores/{name}", "DeleteServedStore", Policy,
+		effect.RevokesRights|effect.Destroys, "operator xks delete",
 		func(ctx context.Context, b *Backend, in ByName) (None, error) {
 			return None{}, b.Service.DeleteServedStore(ctx, in.Name)
 		})
-	CreateServedCredential = row("POST /v1/served-stores/{name}/credentials", "CreateServedCredential", Named, "operator xks credential add",
+	CreateServedCredential = row("POST /v1/served-stores/{name}/credentials", "CreateServedCredential", Named,
+		effect.ReturnsCredential|effect.Changes, "operator xks credential add",
 		func(ctx context.Context, b *Backend, in ByName) (*region.ProxyConfiguration, error) {
 			return b.Service.AddServedCredential(ctx, in.Name)
 		})
-	DeleteServedCredential = row("DELETE /v1/served-stores/{name}/credentials", "DeleteServedCredential", Policy, "operator xks credential remove",
+	DeleteServedCredential = row("DELETE /v1/served-stores/{name}/credentials", "DeleteServedCredential", Policy,
+		effect.RevokesRights|effect.Destroys, "operator xks credential remove",
 		func(ctx context.Context, b *Backend, in ByAccessKey) (None, error) {
 			return None{}, b.Service.RemoveServedCredential(ctx, in.Name, in.AccessKeyID)
 		})
-	PutServedKey = row("PUT /v1/served-stores/{name}/keys", "PutServedKey", Named, "operator xks key add",
+	PutServedKey = row("PUT /v1/served-stores/{name}/keys", "PutServedKey", Named,
+		effect.ChangesRights, "operator xks key add",
 		func(ctx context.Context, b *Backend, in PutServedKeyRequest) (*region.ServedKeyInfo, error) {
 			return b.Service.ServeKey(ctx, in.Name, in.ServedKeyWish)
 		})
-	DeleteServedKey = row("DELETE /v1/served-stores/{name}/keys", "DeleteServedKey", Policy, "operator xks key remove",
+	DeleteServedKey = row("DELETE /v1/served-stores/{name}/keys", "DeleteServedKey", Policy,
+		effect.RevokesRights, "operator xks key remove",
 		func(ctx context.Context, b *Backend, in DeleteServedKeyRequest) (None, error) {
 			return None{}, b.Service.StopServingKey(ctx, in.Name, in.ID)
 		})
-	PutServedPolicy = row("PUT /v1/served-stores/{name}/policy", "PutServedPolicy", Named, "operator xks policy",
+	PutServedPolicy = row("PUT /v1/served-stores/{name}/policy", "PutServedPolicy", Named,
+		effect.ChangesRights, "operator xks policy",
 		func(ctx context.Context, b *Backend, in ServedPolicyRequest) (None, error) {
 			return None{}, b.Service.SetServedPolicy(ctx, in.Name, in.Policy)
 		})
-	BlockServedStore = row("POST /v1/served-stores/{name}/block", "BlockServedStore", Policy, "operator xks block",
+	BlockServedStore = row("POST /v1/served-stores/{name}/block", "BlockServedStore", Policy,
+		effect.RevokesRights, "operator xks block",
 		func(ctx context.Context, b *Backend, in ByName) (None, error) {
 			return None{}, b.Service.BlockServedStore(ctx, in.Name, true)
 		})
-	UnblockServedStore = row("DELETE /v1/served-stores/{name}/block", "UnblockServedStore", Named, "operator xks unblock",
+	UnblockServedStore = row("DELETE /v1/served-stores/{name}/block", "UnblockServedStore", Named,
+		effect.GrantsRights, "operator xks unblock",
 		func(ctx context.Context, b *Backend, in ByName) (None, error) {
 			return None{}, b.Service.BlockServedStore(ctx, in.Name, false)
 		})

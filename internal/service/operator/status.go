@@ -4,21 +4,22 @@ import (
 	"context"
 	"time"
 
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region/federation"
 	"github.com/trentkms/trent/region/membership"
 )
 
 // The condition of the nodes.
 var (
-	GetStatus = row("GET /v1/status", "GetStatus", Policy, "operator status",
+	GetStatus = row("GET /v1/status", "GetStatus", Policy, effect.ReadsMetadata, "operator status",
 		func(ctx context.Context, b *Backend, in StatusRequest) (Status, error) {
 			return b.Node.Status(ctx, in.Digest)
 		})
-	ListNodes = row("GET /v1/nodes", "ListNodes", Policy, "operator nodes",
+	ListNodes = row("GET /v1/nodes", "ListNodes", Policy, effect.ReadsMetadata, "operator nodes",
 		func(ctx context.Context, b *Backend, _ None) (*AllFacts, error) { return b.Node.AllFacts(ctx), nil })
-	GetDebugBundle = row("GET /v1/debug", "GetDebugBundle", Policy, "operator debug bundle",
+	GetDebugBundle = row("GET /v1/debug", "GetDebugBundle", Policy, effect.ReadsMetadata, "operator debug bundle",
 		func(ctx context.Context, b *Backend, _ None) ([]DebugPart, error) { return b.Node.DebugParts(ctx) })
-	GetClientSettings = row("GET /v1/client", "GetClientSettings", Policy, "operator env",
+	GetClientSettings = row("GET /v1/client", "GetClientSettings", Policy, effect.ReadsMetadata, "operator env",
 		func(_ context.Context, b *Backend, _ None) (*ClientSettings, error) { return b.Node.ClientSettings() })
 )
 

@@ -1,0 +1,19 @@
+package secrets
+
+import "github.com/trentkms/trent/internal/base/effect"
+
+// effects are those of the actions, in every protocol.
+var effects = map[Action]effect.Set{
+	CreateSecret:   effect.UsesKey | effect.Changes,
+	DescribeSecret: effect.ReadsMetadata,
+	DestroySecret:  effect.Destroys,
+	GetSecretValue: effect.UsesKey | effect.ReleasesPlaintext,
+	ListSecrets:    effect.ReadsMetadata,
+	PutSecretValue: effect.UsesKey | effect.Changes,
+	UndeleteSecret: effect.Rescues,
+	UpdateSecret:   effect.ChangesRights, // a secret's state says what it may be used for
+	UseSecret:      effect.UsesKey | effect.ReleasesPlaintext,
+}
+
+// Effects returns what the action allows at most.
+func (a Action) Effects() effect.Set { return effects[a] }
