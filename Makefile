@@ -66,7 +66,7 @@ integration: ## the first part of make system
 # -short leaves out long computations, in which the race detector has nothing to find.
 race: ## the second part of make system
 	@echo "testing every package outside integration/ with the race detector"
-	@$(TEST) -p 3 -race -short $(UNIT)
+	@GORACE=atexit_sleep_ms=0 $(TEST) -p 3 -race -short $(UNIT)
 
 check: fmt vet staticcheck lint apidiff web ## format, vet, linters, exported names; types, ESLint and Prettier for the console
 
