@@ -24,7 +24,8 @@ import (
 	"github.com/trentkms/trent/integration/trenttest"
 )
 
-// With TRENT_TEST_BINARY=bin/test/trent-d5028fa, which TestBuild of package trenttest builds, the flag writes the stored data again.
+// With TRENT_TEST_BINARY=bin/test/trent-d5028fa, which TestBuild of package trenttest builds,
+// the flag writes the stored data again.
 var writeFirstRelease = flag.Bool("write-first-release", false, "write "+firstReleaseData+" with the binary under test")
 
 const firstReleaseData = "testdata/first-release.tar.gz"

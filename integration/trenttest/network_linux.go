@@ -15,8 +15,8 @@ const envOwnNetwork = "TRENT_TEST_OWN_NETWORK"
 
 // OwnNetwork, called first in TestMain, moves the tests into a network namespace that has only
 // loopback: it runs them in a second process, and exits. Chromium cancels its requests whenever an
-// interface of the machine comes or goes, and the chaos tests make interfaces. OwnNetwork returns if
-// namespaces are not permitted; the chaos tests then make none either.
+// interface of the machine comes or goes, and the chaos tests make interfaces. OwnNetwork returns
+// if namespaces are not permitted; the chaos tests then make none either.
 func OwnNetwork() error {
 	if os.Getenv(envOwnNetwork) != "" {
 		return raiseLoopback()
