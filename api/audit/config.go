@@ -55,6 +55,8 @@ type Config struct {
 	// allocated before the first record is written, for the open segment and for the next one. Defaults 64 MiB and 8 MiB.
 	SegmentSize int64
 	Reserve     int64
+	// AdminReserve is allocated with them, for [Log.AppendAdmin] only. Default 0.
+	AdminReserve int64
 	// SegmentAge closes a segment this long after its first record. Default 24 h.
 	SegmentAge time.Duration
 
@@ -143,7 +145,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("audit: segment size %d and reserve %d: each has to be at least %d bytes", c.SegmentSize, c.Reserve, MinSegmentSize)
 	case c.Fsync != FsyncInterval && c.Fsync != FsyncAlways:
 		return fmt.Errorf("audit: fsync %q: use %q or %q", c.Fsync, FsyncInterval, FsyncAlways)
-	case c.SegmentAge < 0 || c.Interval < 0 || c.CheckpointEvery < 0 || c.KeepFree < 0 || c.KeepFor < 0 || c.KeepSize < 0:
+	case c.SegmentAge < 0 || c.Interval < 0 || c.CheckpointEvery < 0 || c.KeepFree < 0 || c.KeepFor < 0 || c.KeepSize < 0,
+		c.AdminReserve < 0:
 		return errors.New("audit: times and sizes must not be negative")
 	}
 	return nil

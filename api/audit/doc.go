@@ -7,7 +7,8 @@
 //     never survives without it.
 //   - No write meets a full volume. The space of a segment, and of the next one, is allocated before the first record
 //     goes in; if that cannot be done, Append refuses ([ErrNoSpace]) and so does the caller. Committed records have a
-//     reserve on top. [Log.Status] is red as soon as the next segment cannot be reserved, a whole segment earlier.
+//     reserve on top, and those of the admin socket another.
+//     [Log.Status] is red as soon as the next segment cannot be reserved, a whole segment earlier.
 //   - A write or sync that fails all the same ends the log ([ErrFailed]): nothing is tried again on a file whose
 //     content is unknown.
 //   - Committed records stand once, in the order of the Raft log, whatever is replayed ([Log.AppendCommitted]).

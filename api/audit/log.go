@@ -34,6 +34,8 @@ type Log struct {
 	hash    *hasher  // under w
 	recs    [][]byte // scratch; under w
 
+	admin chan struct{} // held by the one writer for AppendAdmin, so that a stalled disk collects no more
+
 	inspecting sync.Mutex // held while the open segment is compared with its file
 
 	syncMu sync.Mutex // held while the open segment is synced in the background and while a finished one is closed
@@ -57,11 +59,14 @@ type segment struct {
 	name   string
 	f      file
 	limit  int64     // end of the space that every record may use
-	hard   int64     // end of the space that committed records may use
+	hard   int64     // end of the reserve for committed records; see committedEnd
 	soft   bool      // the filesystem could not reserve: ENOSPC is possible and not fatal
 	since  time.Time // of the first record
 	seen   int64     // end of the records when inspect last found them whole; the inspecting task's, under inspecting
 	lost   bool      // the file was deleted, replaced or cut from outside
+
+	admin     int64        // size of the admin reserve
+	adminUsed atomic.Int64 // of it; changed under w
 }
 
 // Open opens the log in cfg.Dir, or begins it. It repairs what a crash left (see the package comment, Recovery), makes
@@ -83,7 +88,7 @@ func Open(cfg Config) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("audit: locking %s: %w", cfg.Dir, err)
 	}
-	l := &Log{cfg: cfg, fs: fsys, held: held, hash: newHasher()}
+	l := &Log{cfg: cfg, fs: fsys, held: held, hash: newHasher(), admin: make(chan struct{}, 1)}
 	l.heads.init()
 	l.upkeep.wake = make(chan struct{}, 1)
 	if err := l.start(); err != nil {

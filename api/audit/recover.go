@@ -165,12 +165,15 @@ func (l *Log) reopen(number uint64, name string, f file, size int64, found scann
 	if err != nil {
 		return errors.Join(fmt.Errorf("audit: repairing %s: %w", name, err), f.close())
 	}
-	soft, err := reserve(f, l.cfg.SegmentSize+l.cfg.Reserve)
+	soft, err := reserve(f, l.cfg.allocated())
 	l.use(number, name, reservation{f, soft})
+	l.seg.adminUsed.Store(max(0, l.at.off-l.seg.hard)) // at least
 	if err != nil {
 		// Without reserved space the segment counts as full; the next record goes to a new one, or is refused.
 		l.warn("reserving space for the open audit segment", err, "segment", name)
 		l.seg.limit, l.seg.hard = l.at.off, l.at.off
+		l.seg.admin = 0
+		l.seg.adminUsed.Store(0)
 	}
 	return nil
 }

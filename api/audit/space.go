@@ -99,7 +99,7 @@ func (l *Log) fillSpare(now time.Time) {
 
 // reserveSpare makes the spare file, or takes over the one of an earlier run.
 func (l *Log) reserveSpare() (reservation, error) {
-	size := l.cfg.SegmentSize + l.cfg.Reserve
+	size := l.cfg.allocated()
 	if r, err := l.oldSpare(size); err == nil {
 		return r, nil
 	}

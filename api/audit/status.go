@@ -188,7 +188,7 @@ func (s *stats) snapshot(now time.Time, g *grading) Status {
 	}
 	if s.seg != nil {
 		st.Segment, st.Reserves = s.seg.number, !s.seg.soft
-		st.SegmentLeft, st.CommittedLeft = max(0, s.seg.limit-s.off), max(0, s.seg.hard-s.off)
+		st.SegmentLeft, st.CommittedLeft = max(0, s.seg.limit-s.off), max(0, s.seg.committedEnd()-s.off)
 	}
 	if !s.dirtySince.IsZero() {
 		st.SyncLag = max(0, now.Sub(s.dirtySince))

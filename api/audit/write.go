@@ -22,7 +22,7 @@ func (l *Log) fits(n int64, reserve bool) bool {
 		return false
 	}
 	if reserve {
-		return l.at.off+n <= l.seg.hard
+		return l.at.off+n <= l.seg.committedEnd()
 	}
 	return l.at.off+n <= l.seg.limit
 }
@@ -161,7 +161,7 @@ func (l *Log) use(number uint64, name string, r reservation) {
 	l.number = number
 	l.seg = &segment{
 		number: number, name: name, f: r.f, soft: r.soft, since: l.cfg.Now(),
-		limit: l.cfg.SegmentSize, hard: l.cfg.SegmentSize + l.cfg.Reserve,
+		limit: l.cfg.SegmentSize, hard: l.cfg.SegmentSize + l.cfg.Reserve, admin: l.cfg.AdminReserve,
 	}
 	l.st.opened(l.seg, l.at.off)
 }
