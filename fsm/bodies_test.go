@@ -135,6 +135,7 @@ func goldenCommands() []Command {
 	bodies = append(bodies, goldenSecretBodies()...)
 	bodies = append(bodies, goldenStoreBodies(key)...)
 	bodies = append(bodies, goldenClusterBodies(key)...)
+	bodies = append(bodies, &ConfirmAdmissions{})
 	commands := make([]Command, len(bodies))
 	for i, body := range bodies {
 		commands[i] = Command{
@@ -225,6 +226,7 @@ var unset = map[string]bool{
 	"AdmitRegion.Region.Unasked":      true,
 	"InitRegion.Region.SetBack":       true,
 	"InitRegion.Region.Confirmations": true,
+	"InitRegion.Region.Admissions":    true, // ConfirmAdmissions sets it
 	"PutOtherRegion.Region.Trusted":   true,
 	"AdmitRegion.Region.Trusted":      true,
 	"PutOtherRegion.Region.Returns":   true,

@@ -291,11 +291,14 @@ func TestCommandTable(t *testing.T) {
 		if k := c.Body.Kind(); k >= 210 && k < 290 { // all that came with release 0.3.0
 			want = 14
 		}
+		if k := c.Body.Kind(); k >= 290 { // all that came with release 0.4.0
+			want = 15
+		}
 		if Level(c.Body.Kind()) != want {
 			t.Errorf("level of %v is %d", c.Body.Kind(), Level(c.Body.Kind()))
 		}
 	}
-	if Level(0) != 0 || Level(19) != 0 || Level(9999) != 0 || MaxLevel() != 14 {
+	if Level(0) != 0 || Level(19) != 0 || Level(9999) != 0 || MaxLevel() != 15 {
 		t.Error("an unknown kind has a level, or the highest level is wrong")
 	}
 	if KindCreateKey.String() != "CreateKey" || Kind(999).String() != "kind 999" {

@@ -196,6 +196,16 @@ func (s *State) RemovedNodes() iter.Seq[*RemovedNode] {
 // JoinToken returns the token with a digest, nil if there is none.
 func (s *State) JoinToken(digest []byte) *JoinToken { return s.joinToken(digest) }
 
+// JoinTokenOf returns the token that a node has joined with, nil if it has been dropped since.
+func (s *State) JoinTokenOf(node string) *JoinToken {
+	for j := range from[JoinToken](&s.view, tableJoinTokens, indexID, nil) {
+		if j.Node == node && j.Region == "" {
+			return j
+		}
+	}
+	return nil
+}
+
 // FeatureLevel returns the highest level that all nodes of the region announce: no command above it may be proposed. A node that is alone
 // announces nothing, so the level is this version's own. With several nodes it is LevelInitial until they have announced their levels.
 func (s *State) FeatureLevel() int {

@@ -9,12 +9,16 @@ import (
 // LevelConfirmations is the feature level that introduced acts which wait for a second operator.
 const LevelConfirmations = 10
 
+// LevelAdmissions is the feature level from which the admission of nodes and regions can wait too.
+const LevelAdmissions = 15
+
 // Kinds of commands about confirmations.
 const (
 	KindRequireConfirmations Kind = 185
 	KindPutPendingAct        Kind = 186
 	KindConfirmPendingAct    Kind = 187
 	KindDropPendingAct       Kind = 188
+	KindConfirmAdmissions    Kind = 300
 )
 
 const (
@@ -50,6 +54,10 @@ type RequireConfirmations struct {
 	Required bool `cbor:"1,keyasint"`
 }
 
+// ConfirmAdmissions turns the rule on like RequireConfirmations, and extends it to admitting nodes
+// and regions until it is turned off.
+type ConfirmAdmissions struct{}
+
 // PutPendingAct makes an act wait for its confirmation.
 type PutPendingAct struct {
 	Act ActRequest `cbor:"1,keyasint"`
@@ -72,6 +80,7 @@ func (RequireConfirmations) Kind() Kind { return KindRequireConfirmations }
 func (PutPendingAct) Kind() Kind        { return KindPutPendingAct }
 func (ConfirmPendingAct) Kind() Kind    { return KindConfirmPendingAct }
 func (DropPendingAct) Kind() Kind       { return KindDropPendingAct }
+func (ConfirmAdmissions) Kind() Kind    { return KindConfirmAdmissions }
 
 const tablePendingActs = "pending-acts"
 
@@ -84,6 +93,9 @@ func (v *view) pendingAct(id string) *PendingAct {
 // ConfirmationsRequired reports whether acts that cannot be undone wait for a second operator.
 func (s *State) ConfirmationsRequired() bool { return s.Region() != nil && s.Region().Confirmations }
 
+// AdmissionsConfirmed reports whether admitting a node or a region waits for a second operator too.
+func (s *State) AdmissionsConfirmed() bool { return s.Region() != nil && s.Region().Admissions }
+
 // PendingAct returns an act that waits, nil if there is none of that id.
 func (s *State) PendingAct(id string) *PendingAct { return s.pendingAct(id) }
 
@@ -93,6 +105,8 @@ func (s *State) PendingActs() iter.Seq[*PendingAct] {
 }
 
 func (*RequireConfirmations) check() error { return nil }
+
+func (*ConfirmAdmissions) check() error { return nil }
 
 func (c *PutPendingAct) check() error {
 	a := &c.Act
@@ -116,8 +130,17 @@ func applyRequireConfirmations(t *tx, c *RequireConfirmations) outcome {
 	if c.Required && !two {
 		return conflict("there are fewer than two named operators")
 	}
-	t.regionRow().Confirmations = c.Required
+	r := t.regionRow()
+	r.Confirmations, r.Admissions = c.Required, c.Required && r.Admissions
 	return done()
+}
+
+func applyConfirmAdmissions(t *tx, _ *ConfirmAdmissions) outcome {
+	out := applyRequireConfirmations(t, &RequireConfirmations{Required: true})
+	if out.ok() {
+		t.regionRow().Admissions = true
+	}
+	return out
 }
 
 func applyPutPendingAct(t *tx, c *PutPendingAct) outcome {

@@ -38,3 +38,27 @@ func TestConfirmations(t *testing.T) {
 		t.Error("the rule has not ended")
 	}
 }
+
+func TestConfirmAdmissions(t *testing.T) {
+	l := newRegion(t)
+	l.ok(operatorKey("AKIAO1", "ann"))
+	l.refused(&ConfirmAdmissions{}, now0, Conflict, "there are fewer than two named operators")
+	l.ok(operatorKey("AKIAO2", "bob"))
+	for i, step := range []struct {
+		body             Body
+		rule, admissions bool
+	}{
+		{&RequireConfirmations{true}, true, false},
+		{&ConfirmAdmissions{}, true, true},
+		{&RequireConfirmations{true}, true, true},
+		{&RequireConfirmations{false}, false, false},
+		{&ConfirmAdmissions{}, true, true},
+	} {
+		l.ok(step.body)
+		if s := l.state(); s.ConfirmationsRequired() != step.rule || s.AdmissionsConfirmed() != step.admissions {
+			t.Errorf("step %d: rule %t, admissions %t, want %t and %t",
+				i, s.ConfirmationsRequired(), s.AdmissionsConfirmed(), step.rule, step.admissions)
+		}
+	}
+	throughSnapshot(t, 0, l, snapshotOf(t, l.state()))
+}

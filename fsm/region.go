@@ -43,6 +43,8 @@ type Region struct {
 	Asks bool `cbor:"41,keyasint,omitempty"`
 	// Confirmations says that acts which cannot be undone wait for a second operator (RequireConfirmations).
 	Confirmations bool `cbor:"60,keyasint,omitempty"`
+	// Admissions says that join tokens and federation wait too (ConfirmAdmissions).
+	Admissions bool `cbor:"61,keyasint,omitempty"`
 }
 
 // Quotas are the resource quotas of a region. They are part of the state, so that every node counts alike.

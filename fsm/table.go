@@ -172,6 +172,7 @@ func commandRows() []commandRow {
 		command(applyPutPendingAct, forgotten, since(LevelConfirmations)),
 		command(applyConfirmPendingAct, forgotten, since(LevelConfirmations)),
 		command(applyDropPendingAct, forgotten, since(LevelConfirmations)),
+		command(applyConfirmAdmissions, forgotten, since(LevelAdmissions)),
 		command(applyPutKeyStore, since(LevelKeyStores)),
 		command(applyDeleteKeyStore, since(LevelKeyStores)),
 		command(applyCreateStoreKey, since(LevelKeyStores)),
