@@ -1,10 +1,8 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -25,7 +23,7 @@ const OperatorPrefix = operator.PathPrefix
 const operatorService = "trent"
 
 // operatorSource is the eventSource of its records.
-const operatorSource = "trent.amazonaws.com"
+const operatorSource = operator.EventSource
 
 // OperatorAPI is the API with which operators manage a node and its region.
 type OperatorAPI struct {
@@ -45,18 +43,20 @@ type operatorExchange struct {
 	api      *OperatorAPI
 	inner    *http.Request       // with the path below OperatorPrefix
 	op       *operator.Operation // nil if there is nothing at the path
-	response *operatorResponse
+	response operator.Response
 }
 
 func (s *Server) serveOperator(w http.ResponseWriter, r *http.Request, via *Endpoint) {
 	x := &operatorExchange{exchange: exchange{srv: s, via: via, w: w, r: r}, api: s.operator, inner: r.Clone(r.Context())}
 	x.inner.URL.Path, x.inner.URL.RawPath = strings.TrimPrefix(r.URL.Path, OperatorPrefix), ""
+	x.response.ResponseWriter = w
 	x.serve(x)
 }
 
 // Decode implements pipeline.Protocol.
 func (x *operatorExchange) Decode(_ context.Context, r *pipeline.Request) (pipeline.Operation, error) {
-	if x.op = x.api.find(x.inner); x.op != nil && x.op.Level != operator.Socket {
+	x.op = x.api.find(x.inner)
+	if x.op != nil {
 		r.Name = x.op.Action
 	}
 	return x, x.readSignature(r.Body)
@@ -71,10 +71,12 @@ func (x *operatorExchange) Authenticate(ctx context.Context, r *pipeline.Request
 	if r.Name != "" {
 		r.Label = operator.ActionPrefix + r.Name
 	}
-	if err := onlyKMS(caller, operatorService, r.Name); err != nil || r.Name != "" {
+	if err := onlyKMS(caller, operatorService, r.Name); err != nil || x.op != nil && x.op.Level != operator.Socket {
 		return caller, err
 	}
-	r.OmitRecord() // it is no operation
+	if x.op == nil { // an attempt at what only the socket serves is recorded
+		r.OmitRecord()
+	}
 	return caller, fault.New(fault.UnknownOperationException, "There is nothing at %s %s.", x.r.Method, x.inner.URL.Path)
 }
 
@@ -115,27 +117,17 @@ func (x *operatorExchange) Authorize(r *pipeline.Request) error {
 		caller.ARN, permission, r.Call.Targets[0].ARN)
 }
 
-// Perform implements pipeline.Operation. The handler streams its response, and has deadlines of its
-// own, since some operations take longer than a client's request may.
+// Perform implements pipeline.Operation.
 func (x *operatorExchange) Perform(_ context.Context, r *pipeline.Request) (any, error) {
 	caller := r.Call.Caller
 	q := x.inner.WithContext(region.WithAsker(x.r.Context(), region.Asker{By: caller.ARN, AccessKeyID: caller.AccessKeyID, RequestID: r.ID}))
-	q.Body, q.ContentLength = http.NoBody, int64(len(r.Body))
-	if len(r.Body) > 0 {
-		q.Body = io.NopCloser(bytes.NewReader(r.Body))
-	}
-	x.w.Header().Set("X-Amzn-Requestid", r.ID)
-	x.response = &operatorResponse{ResponseWriter: x.w, r: r}
-	x.api.Handler.ServeHTTP(x.response, q)
-	x.response.WriteHeader(http.StatusOK)
+	x.response.Perform(r, x.api.Handler, q)
 	return nil, nil
 }
 
 // Describe implements pipeline.Operation.
-func (x *operatorExchange) Describe(_ *pipeline.Request, record *audit.Record, _ any) {
-	record.EventSource, record.ReadOnly = operatorSource, x.op.ReadOnly()
-	b := audit.AppendString([]byte(`{"method":`), x.r.Method)
-	record.RequestParameters = append(audit.AppendString(append(b, `,"path":`...), x.inner.URL.Path), '}')
+func (x *operatorExchange) Describe(r *pipeline.Request, record *audit.Record, _ any) {
+	x.op.Describe(record, x.inner, r.Body)
 }
 
 // Wipe implements pipeline.Operation: the input is the body.
@@ -161,68 +153,8 @@ func (*operatorExchange) Encode(r *pipeline.Request, buf []byte) []byte {
 	if r.Outcome.Err == nil {
 		return buf
 	}
-	return appendOperatorError(buf, r.Outcome.Err.Error())
-}
-
-func appendOperatorError(b []byte, text string) []byte {
-	return append(audit.AppendString(append(b, `{"error":`...), text), "}\n"...)
+	return operator.AppendError(buf, r.Outcome.Err.Error())
 }
 
 // Send implements pipeline.Protocol.
-func (x *operatorExchange) Send(r *pipeline.Request, response []byte) {
-	switch {
-	case r.Outcome.Err == nil:
-	case x.response != nil && x.response.begun:
-		panic(http.ErrAbortHandler) // the client must not take a part of the response for all of it
-	default:
-		x.w.Header().Set("Content-Type", "application/json")
-		x.exchange.Send(r, response)
-	}
-}
-
-// operatorResponse has the audit record written before the response begins.
-type operatorResponse struct {
-	http.ResponseWriter
-	r     *pipeline.Request
-	begun bool
-	mute  bool // the record could not be written
-}
-
-// WriteHeader implements http.ResponseWriter.
-func (a *operatorResponse) WriteHeader(status int) {
-	if a.begun {
-		return
-	}
-	if a.begun = true; status >= http.StatusBadRequest {
-		a.r.Outcome = pipeline.Outcome{Status: status, Code: strconv.Itoa(status), AuditCode: http.StatusText(status)}
-	}
-	if a.mute = a.r.Audit() != nil; !a.mute {
-		a.ResponseWriter.WriteHeader(status)
-		return
-	}
-	a.r.Outcome = pipeline.Outcome{Status: http.StatusServiceUnavailable, Code: "503"}
-	a.Header().Set("Content-Type", "application/json")
-	a.ResponseWriter.WriteHeader(http.StatusServiceUnavailable)
-	_, _ = a.ResponseWriter.Write(appendOperatorError(nil, "the audit log cannot be written; the request was performed anyway"))
-}
-
-// Unwrap is for http.ResponseController, which sets deadlines.
-func (a *operatorResponse) Unwrap() http.ResponseWriter { return a.ResponseWriter }
-
-// Flush implements http.Flusher.
-func (a *operatorResponse) Flush() {
-	a.WriteHeader(http.StatusOK)
-	if f, ok := a.ResponseWriter.(http.Flusher); ok && !a.mute {
-		f.Flush()
-	}
-}
-
-// Write implements http.ResponseWriter.
-func (a *operatorResponse) Write(b []byte) (int, error) {
-	a.WriteHeader(http.StatusOK)
-	if a.mute {
-		return len(b), nil
-	}
-	a.r.Streamed += len(b)
-	return a.ResponseWriter.Write(b)
-}
+func (x *operatorExchange) Send(r *pipeline.Request, response []byte) { x.response.Finish(r, response) }

@@ -147,6 +147,7 @@ func OperatorRecord(regionName string, ev region.OperatorEvent) []byte {
 		UserIdentity: audit.InternalIdentity(ev.Account), EventTime: ev.At, EventName: ev.Name, AWSRegion: regionName,
 		SourceIPAddress: audit.InternalCaller, UserAgent: agent, EventType: audit.TypeServiceEvent,
 		EventID: audit.EventID(seeds...), Resources: keys, RecipientAccountID: ev.Account, ServiceEventDetails: pipeline.AppendNotes(nil, ev.Details),
+		RequestID: ev.RequestID,
 	}
 	return r.AppendJSON(nil)
 }

@@ -30,7 +30,8 @@ type IdentityAct struct {
 type Asker struct {
 	// By is the ARN of the caller, or says over which admin socket it came.
 	By string `json:"by"`
-	// AccessKeyID is that of the caller, RequestID that of its request, whose record that region has; "" of an admin socket.
+	// AccessKeyID is that of the caller, RequestID that of its request, whose record that region has.
+	// An admin socket has no access key.
 	AccessKeyID string `json:"accessKeyId,omitempty"`
 	RequestID   string `json:"requestId,omitempty"`
 }

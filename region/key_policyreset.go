@@ -58,6 +58,6 @@ func (s *Service) ResetKeyPolicy(ctx context.Context, key string, dryRun bool) (
 	}
 	return out, s.ProposeOperator(ctx, st, &fsm.PutKeyPolicy{Key: keyRef(k), Policy: out.Policy}, OperatorEvent{
 		Name: "ResetKeyPolicy", Account: k.Account, At: s.Now(), Resources: []Resource{{Account: k.Account, ARN: out.KeyARN}},
-		Details: []Note{{"keyId", out.KeyARN}, previous, {"requestedBy", asker(ctx).By}},
+		Details: []Note{{"keyId", out.KeyARN}, previous, {"requestedBy", AskerOf(ctx).By}},
 	})
 }

@@ -31,17 +31,24 @@ var (
 )
 
 // RequireConfirmations decides whether acts that cannot be undone wait for a second operator.
+// Once all nodes know how, the rule that it turns on also covers admitting nodes and regions.
 func (s *Service) RequireConfirmations(ctx context.Context, required bool) error {
 	st, err := s.View(ctx)
 	if err != nil {
 		return err
 	}
-	return s.ProposeOperator(ctx, st, &fsm.RequireConfirmations{Required: required}, s.confirmationEvent(ctx, "RequireConfirmations", Note{"required", fmt.Sprint(required)}))
+	var body fsm.Body = &fsm.RequireConfirmations{Required: required}
+	notes := []Note{{"required", fmt.Sprint(required)}}
+	if required && st.FeatureLevel() >= fsm.LevelAdmissions {
+		body = &fsm.ConfirmAdmissions{}
+		notes = append(notes, Note{"coversAdmissions", "true"})
+	}
+	return s.ProposeOperator(ctx, st, body, s.confirmationEvent(ctx, "RequireConfirmations", notes...))
 }
 
 // HoldAct makes an act wait for a second operator. Its error tells the first operator so.
 func (s *Service) HoldAct(ctx context.Context, st *fsm.State, action, method, path string, body []byte) error {
-	by := asker(ctx).By
+	by := AskerOf(ctx).By
 	if byPolicy(by) {
 		// The state knows only the total, so these are counted and stored one at a time, whether or not the
 		// client waits. Other nodes can add one each.
@@ -100,7 +107,7 @@ func (s *Service) ConfirmAct(ctx context.Context, id string) (*fsm.ActRequest, e
 	if err != nil {
 		return nil, err
 	}
-	a, who := st.PendingAct(id), asker(ctx)
+	a, who := st.PendingAct(id), AskerOf(ctx)
 	if a == nil {
 		return nil, ErrNoSuchAct
 	}
@@ -135,11 +142,11 @@ func actNotes(a *fsm.ActRequest) []Note {
 }
 
 func (s *Service) confirmationEvent(ctx context.Context, name string, details ...Note) OperatorEvent {
-	return OperatorEvent{Name: name, At: s.Now(), Details: append(details, Note{"by", asker(ctx).By})}
+	return OperatorEvent{Name: name, At: s.Now(), Details: append(details, Note{"by", AskerOf(ctx).By})}
 }
 
-// asker is the operator who asks.
-func asker(ctx context.Context) Asker {
+// AskerOf returns the operator who asks, or the node itself.
+func AskerOf(ctx context.Context) Asker {
 	if a, ok := ctx.Value(askerKey{}).(*Asker); ok {
 		return *a
 	}

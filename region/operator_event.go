@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/trentkms/trent/fsm"
@@ -21,11 +22,20 @@ type OperatorEvent struct {
 	Resources []Resource
 	// Command is the change that commits the event. It tells two equal events apart: region time can stand still between them.
 	Command fsm.CommandID
+	// RequestID is that of the operator's call, whose own record has it too.
+	RequestID string
 }
 
 // ProposeOperator proposes what an operator does, with its audit record.
 func (s *Service) ProposeOperator(ctx context.Context, st *fsm.State, body fsm.Body, ev OperatorEvent) error {
 	ev.Account = cmp.Or(ev.Account, s.OperatorAccount(st))
+	if a := AskerOf(ctx); a.RequestID != "" {
+		ev.RequestID = a.RequestID
+		// Only the node that served the call has its record, and that node may be lost.
+		if !slices.ContainsFunc(ev.Details, func(n Note) bool { return n.Name == "requestedBy" }) {
+			ev.Details = append(slices.Clip(ev.Details), Note{"requestedBy", a.By})
+		}
+	}
 	if err := s.cfg.HSM.Random(ctx, ev.Command[:]); err != nil {
 		return err
 	}

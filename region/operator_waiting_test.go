@@ -67,7 +67,7 @@ func TestActWaitsForASecond(t *testing.T) {
 	id := sure(s.WaitingActs(ctx))[0].ID
 	l.same(only(s.ConfirmAct(ann, id)), ErrSecond, only(s.ConfirmAct(ctx, id)), ErrSecond)
 	l.everyStep(func() error { return only(s.ConfirmAct(bob, id)) })
-	l.same(sure(s.WaitingActs(ctx)), []WaitingAct{{id, "A", "/a", "{}", asker(ann).By, l.now.UTC(), l.now.Add(actLife).UTC(), "bob"}})
+	l.same(sure(s.WaitingActs(ctx)), []WaitingAct{{id, "A", "/a", "{}", AskerOf(ann).By, l.now.UTC(), l.now.Add(actLife).UTC(), "bob"}})
 	l.now = l.now.Add(actLife)
 	l.same(sure(s.WaitingActs(ctx)), []WaitingAct{})
 	l.everyStep(func() error { return s.EndAct(ann, id, "WithdrawAct") })

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
@@ -45,7 +48,19 @@ func (m *Members) announced(ctx context.Context, id string, a announcement) erro
 	if !a.Ready {
 		return nil
 	}
-	return m.node.Promote(ctx, id)
+	if m.votes(id) {
+		return nil
+	}
+	err := m.node.Promote(ctx, id)
+	if m.votes(id) { // also if the answer was an error, since the node will not ask again
+		m.recordChange(ctx, m.nodeEvent("PromoteNode", m.node.State(), id))
+	}
+	return err
+}
+
+// votes reports whether a node is a voter in the configuration that this node has applied.
+func (m *Members) votes(id string) bool {
+	return slices.ContainsFunc(m.servers(), func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
 }
 
 func sameNode(a, b *fsm.Node) bool {

@@ -68,9 +68,11 @@ func (m *Members) newToken(ctx context.Context, wish tokenWish) (given tokenGive
 	t := transport.NewJoinToken(pin, secret)
 	now := m.service.Now()
 	given = tokenGiven{Token: t.Reveal(), ExpiresAt: now.Add(wish.Life).UTC()}
-	return given, m.service.ProposeSetup(ctx, &fsm.PutJoinToken{Token: fsm.JoinToken{
-		Digest: t.Digest(), CreatedAt: now.UnixMilli(), ExpiresAt: given.ExpiresAt.UnixMilli(),
-	}})
+	row := fsm.JoinToken{Digest: t.Digest(), CreatedAt: now.UnixMilli(), ExpiresAt: given.ExpiresAt.UnixMilli()}
+	return given, m.service.ProposeOperator(ctx, st, &fsm.PutJoinToken{Token: row}, region.OperatorEvent{
+		Name: "CreateJoinToken", At: now,
+		Details: []region.Note{tokenNote(row.Digest), {Name: "expiresAt", Value: given.ExpiresAt.Format(time.RFC3339)}},
+	})
 }
 
 // joinRequest is what a node that joins sends. The secret is redacted by not being printed anywhere.
@@ -150,7 +152,7 @@ func (m *Members) admit(ctx context.Context, in joinRequest) (out joinAnswer, er
 		return out, err
 	}
 	row := fsm.Node{ID: in.NodeID, Address: in.Address, Transport: in.Transport, Mechanism: in.Mechanism, FeatureLevel: in.FeatureLevel}
-	if err := m.useToken(ctx, &fsm.AdmitNode{Digest: digest, Key: key, Node: row}); err != nil {
+	if err := m.useToken(ctx, st, &fsm.AdmitNode{Digest: digest, Key: key, Node: row}); err != nil {
 		return out, err
 	}
 	if err := m.wrapFor(ctx, &row, false); err != nil {
@@ -169,15 +171,21 @@ func (m *Members) admit(ctx context.Context, in joinRequest) (out joinAnswer, er
 	return out, err
 }
 
-// useToken commits the admission. The state's refusal is what the node is told.
-func (m *Members) useToken(ctx context.Context, body *fsm.AdmitNode) error {
-	cmd := fsm.Command{Attempt: 1, Time: m.service.Now().UnixMilli(), Body: body}
-	if err := m.service.HSM().Random(ctx, cmd.ID[:]); err != nil {
-		return err
+// useToken commits the admission with its record, before the node gets the domain key. A node that
+// asks again gets the key again, and another record. The state's refusal is what the node is told.
+func (m *Members) useToken(ctx context.Context, st *fsm.State, body *fsm.AdmitNode) error {
+	details := []region.Note{
+		{Name: "node", Value: body.Node.ID}, {Name: "address", Value: body.Node.Address}, tokenNote(body.Digest),
 	}
-	res, err := m.node.Propose(ctx, cmd)
-	if err == nil && res.Code != fsm.OK {
-		err = errors.New(res.Detail)
+	if st.Node(body.Node.ID) != nil {
+		details = append(details, region.Note{Name: "repeated", Value: "true"})
+	}
+	err := m.service.ProposeOperator(ctx, st, body, region.OperatorEvent{Name: "JoinNode", At: m.service.Now(), Details: details})
+	if err == nil {
+		return nil
+	}
+	if reason, refused := strings.CutPrefix(err.Error(), "the state refused it: "); refused {
+		return errors.New(reason)
 	}
 	return err
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/cluster"
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/region"
 )
 
 // Methods of calls between nodes.
@@ -21,6 +23,7 @@ const (
 	methodMayGo    = "may-remove"
 	methodStepDown = "step-down"
 	methodSetBack  = "set-back-time"
+	methodOnBehalf = "on-behalf"
 
 	methodRotate         = "rotate-domain-key"
 	methodRotation       = "domain-key-rotation"
@@ -37,11 +40,25 @@ const hops = 40
 // hopPause is how long a request waits for a new leader.
 const hopPause = 100 * time.Millisecond
 
+// onBehalf wraps a call that an operator has asked for, so that the leader's records can say who.
+type onBehalf struct {
+	Asker   region.Asker    `json:"asker"`
+	Method  string          `json:"method"`
+	Payload json.RawMessage `json:"payload"`
+}
+
 // atLeader runs a method on the leader, which is this node or another one. It follows changes of leadership until ctx ends.
 func (m *Members) atLeader(ctx context.Context, method string, in, out any) error {
 	payload, err := json.Marshal(in)
 	if err != nil {
 		return err
+	}
+	if by := region.AskerOf(ctx); by.RequestID != "" && m.node.FeatureLevel() >= fsm.LevelAdmissions {
+		payload, err = json.Marshal(onBehalf{by, method, payload})
+		if err != nil {
+			return err
+		}
+		method = methodOnBehalf
 	}
 	for range hops {
 		var b []byte
@@ -93,6 +110,10 @@ func (m *Members) Call(ctx context.Context, peer, method string, payload []byte)
 // serve runs a method on the leader.
 func (m *Members) serve(ctx context.Context, peer, method string, payload []byte) ([]byte, error) {
 	switch method {
+	case methodOnBehalf:
+		return handle(ctx, payload, func(ctx context.Context, call onBehalf) (json.RawMessage, error) {
+			return m.serve(region.WithAsker(ctx, call.Asker), peer, call.Method, call.Payload)
+		})
 	case methodJoin:
 		return handle(ctx, payload, m.admit)
 	case methodAnnounce:

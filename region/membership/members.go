@@ -181,9 +181,16 @@ func (m *Members) remove(ctx context.Context, id string) error {
 		}
 		return cluster.ErrNotLeader // the next leader removes it
 	}
+	ev := m.nodeEvent("RemoveNode", st, id)
+	// A caller who leaves must not come between the removal and its record.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer cancel()
 	err = m.node.Remove(ctx, id)
 	if errors.Is(err, cluster.ErrNoSuchMember) && st.Node(id) != nil {
-		return m.service.ProposeSetup(ctx, &fsm.ForgetNode{ID: id})
+		return m.service.ProposeOperator(ctx, st, &fsm.ForgetNode{ID: id}, ev)
+	}
+	if m.node.State().Removed(id) {
+		m.recordChange(ctx, ev)
 	}
 	return err
 }

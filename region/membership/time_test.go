@@ -19,7 +19,9 @@ func TestSetBackTime(t *testing.T) {
 	var audited []region.OperatorEvent
 	l := regiontest.NewRegionWith(t, "us-east-1", cluster.Config{ClusterID: "cluster-1", Clock: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }})
 	l.Record = func(ev region.OperatorEvent) []byte {
-		audited = append(audited, ev)
+		if ev.Name != "CreateJoinToken" {
+			audited = append(audited, ev)
+		}
 		return []byte("{}")
 	}
 	m := l.Nodes[0].Members

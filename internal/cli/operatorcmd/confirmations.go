@@ -19,8 +19,8 @@ func confirmationsCommand() *cobra.Command {
 		confirmationsRequireCommand(), confirmationsListCommand(), confirmationsConfirmCommand(), confirmationsWithdrawCommand(), confirmationsRestoreCommand())
 	cmd.Long = cmd.Short + ".\n\nThe rule covers destroying domain key versions,\n" +
 		"registering a recovery key, forgetting a region, resetting a key policy, a restore that may bring\n" +
-		"back deleted keys, and turning the rule off. Such a request returns an ID, and runs when another\n" +
-		"named operator confirms that ID within seven days."
+		"back deleted keys, and turning the rule off; with --endpoint also join tokens and federating.\n" +
+		"Such a request returns an ID, and runs when another named operator confirms that ID within seven days."
 	return cmd
 }
 

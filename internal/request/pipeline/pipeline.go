@@ -10,6 +10,9 @@
 //   - a tenant gets a fair share of slots, buffers, processors and the audit log, and no more;
 //   - bodies, inputs and outputs are wiped when the request ends;
 //   - a panic while a request is worked on ends only that request.
+//
+// The admin socket is [Local]: it needs no slot and no quorum, and decides what a full audit log
+// means.
 package pipeline
 
 import (
@@ -24,6 +27,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/throttle"
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
@@ -187,7 +191,7 @@ func (r *Request) attempt(ctx context.Context) (err error) {
 // readState begins an attempt. All attempts are one event with one budget.
 func (r *Request) readState(ctx context.Context) error {
 	service := r.p.cfg.Service
-	st, err := service.View(ctx)
+	st, err := r.view(ctx)
 	if err != nil {
 		return fault.Unavailable(fmt.Errorf("%w: %w", ErrNoState, errors.Unwrap(err)))
 	}
@@ -198,6 +202,13 @@ func (r *Request) readState(ctx context.Context) error {
 		Targets: r.room.targets[:0], Decisions: r.room.decisions[:0], Resources: r.room.resources[:0],
 	}
 	return nil
+}
+
+func (r *Request) view(ctx context.Context) (*fsm.State, error) {
+	if r.local != nil {
+		return r.p.cfg.Service.State(), nil
+	}
+	return r.p.cfg.Service.View(ctx)
 }
 
 // throttle counts the request against the quotas of a stage, at the first attempt that gets there.
@@ -234,10 +245,13 @@ func (r *Request) respond() {
 	if r.Outcome.Err != nil && len(*buf) <= largeResponse {
 		r.unreserve()
 	}
-	r.p.cfg.Metrics.served(r, len(*buf)+r.Streamed)
-	r.count()
+	var delay time.Duration
+	if r.local == nil {
+		r.p.cfg.Metrics.served(r, len(*buf)+r.Streamed)
+		r.count()
+		delay = r.pace(len(*buf))
+	}
 	r.logFailure()
-	delay := r.pace(len(*buf))
 	r.finish()
 	time.Sleep(delay)
 	r.protocol.Send(r, *buf)

@@ -67,6 +67,15 @@ const (
 	TargetQuotas
 )
 
+// Local is the protocol of an operator on the node's own machine, who must get in whatever
+// condition node and region are in. Its requests see the state that the node has applied, without a
+// read round. They take nothing that tenants share, so the listener has to bound them, and they
+// count in no usage or metric of the API.
+type Local interface {
+	// Record writes the audit record, which it must not keep. An error withholds the response.
+	Record(record *audit.Record) error
+}
+
 // Prover is a protocol whose requests another region can authenticate by itself.
 type Prover interface {
 	// Proof is the request as the client signed it.

@@ -26,6 +26,9 @@ func (r *Request) Audit() (err error) {
 	}
 	defer catch(&err)
 	r.audited = true
+	if r.local != nil {
+		return r.local.Record(r.record(nil))
+	}
 	buf := recordBuffers.get()
 	defer recordBuffers.put(buf)
 	var lines [][]byte

@@ -43,6 +43,7 @@ type Request struct {
 
 	p          *Pipeline
 	protocol   Protocol
+	local      Local // nil for other protocols
 	op         Operation
 	event      string
 	buf        *[]byte // holds Body
@@ -86,6 +87,7 @@ var requests = sync.Pool{New: func() any { return new(Request) }}
 func (p *Pipeline) newRequest(ctx context.Context, client Client, protocol Protocol) *Request {
 	r := requests.Get().(*Request)
 	r.p, r.protocol, r.Client, r.Start, r.work = p, protocol, client, time.Now(), work.New(ctx)
+	r.local, _ = protocol.(Local)
 	r.ID, r.event = newIDs(r.Start)
 	r.ID, r.Label, r.Outcome = cmp.Or(client.RequestID, r.ID), "unknown", success
 	return r

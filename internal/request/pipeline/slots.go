@@ -74,6 +74,9 @@ func newWaiting(n int64) *waiting { return &waiting{max: n + n/fair.Factor, seed
 
 // arrive counts a request as one that waits to be authenticated, unless too many do.
 func (r *Request) arrive() error {
+	if r.local != nil {
+		return nil
+	}
 	w := r.p.waiting
 	r.waits = &w.networks[maphash.String(w.seed, r.Client.network())%uint64(len(w.networks))]
 	if free := w.max - (w.total.Add(1) - 1); r.waits.Add(1)-1 >= fair.Factor*free {
@@ -85,7 +88,7 @@ func (r *Request) arrive() error {
 
 // admit takes a slot for an authenticated request, at its first attempt.
 func (r *Request) admit() error {
-	if r.slot != nil {
+	if r.slot != nil || r.local != nil {
 		return nil
 	}
 	r.leave()

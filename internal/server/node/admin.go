@@ -14,7 +14,6 @@ import (
 	"github.com/trentkms/trent/cluster/places"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/service/operator"
-	"github.com/trentkms/trent/region"
 )
 
 // The node's admin API: HTTP on a Unix socket that only the node's own user and root can open. trent operator is its client.
@@ -44,11 +43,8 @@ func (n *Node) ServeAdmin() error {
 		return errors.Join(fmt.Errorf("admin socket: %w", err), ln.Close())
 	}
 	srv := &http.Server{
-		Handler: n.adminHandler(), ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, MaxHeaderBytes: maxHeader,
+		Handler: n.socketHandler(), ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, MaxHeaderBytes: maxHeader,
 		ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelDebug),
-		BaseContext: func(net.Listener) context.Context {
-			return region.WithAsker(context.Background(), region.Asker{By: "admin socket of node " + n.cluster.Status().NodeID})
-		},
 	}
 	followRequests(srv)
 	context.AfterFunc(n.life, func() { _ = srv.Close() })
@@ -58,6 +54,18 @@ func (n *Node) ServeAdmin() error {
 		}
 	}()
 	return nil
+}
+
+// socketHandler takes the socket's requests through the pipeline.
+func (n *Node) socketHandler() http.Handler {
+	socket := &operator.AdminSocket{
+		Pipeline: n.server.Pipeline(), Service: n.service, Handler: n.adminHandler(), Log: n.socketLog,
+		NodeID: n.cluster.Identity().NodeID,
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c := r.Context().Value(connectionKey{}).(*connection)
+		socket.Serve(w, r, peerUID(c.place.Conn))
+	})
 }
 
 // backend has the operations of the operator API that need the whole node.

@@ -17,6 +17,7 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/service/operator"
 )
 
 // openAudit opens the node's audit log. Heads are signed in the HSM and committed to the replicated state.
@@ -25,7 +26,7 @@ func (n *Node) openAudit(nodeID string) (*audit.Log, error) {
 		Dir: n.cfg.Audit.Dir, NodeID: nodeID, Fsync: audit.FsyncMode(n.cfg.Audit.Fsync), Interval: n.cfg.Audit.SyncInterval,
 		SegmentSize: n.cfg.Audit.SegmentSize, SegmentAge: n.cfg.Audit.MaxAge, Signer: headSigner{n}, OnHead: n.commitHead, Fatal: n.fatal, Logger: n.log,
 		KeepFor: time.Duration(n.cfg.Audit.KeepDays) * 24 * time.Hour, KeepSize: n.cfg.Audit.KeepSize, Compress: n.cfg.Audit.Compress,
-		Zstd: n.cfg.Audit.Zstd, Hold: n.eventsHold,
+		Zstd: n.cfg.Audit.Zstd, Hold: n.eventsHold, AdminReserve: operator.SocketReserve,
 	})
 }
 

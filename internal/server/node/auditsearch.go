@@ -24,6 +24,7 @@ var EventNames = sync.OnceValue(func() []string {
 	names := []string{
 		"DeleteKey", "RotateKey", "DeleteExpiredKeyMaterial", "SynchronizeMultiRegionKey", audit.EventRemoveSegments,
 		"RestoreSnapshot", "RecoverQuorum", "RecoverRootCredentials", "CountRefusedCalls", "SearchEvents", "GetUsage",
+		"JoinNode", "PromoteNode", "RemoveNode", "CountSocketCalls",
 	}
 	for _, op := range slices.Concat(api.Operations(), api.Additions()) {
 		names = append(names, op.Name)

@@ -30,6 +30,7 @@ import (
 	"github.com/trentkms/trent/internal/base/memory"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/internal/server/continuous"
+	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/diskmark"
 	"github.com/trentkms/trent/region/federation"
@@ -57,6 +58,8 @@ type Node struct {
 	members *membership.Members
 	regions *federation.Regions // nil if wire is
 	engine  *multiregion.Engine // nil if wire is
+	// socketLog writes the admin socket's records into audit.
+	socketLog *operator.SocketLog
 	// opened is closed once every part is there. Parts that are opened early run at once and call into later ones: they wait.
 	opened  chan struct{}
 	metrics *prometheus.Registry
@@ -155,6 +158,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	if n.audit, err = n.openAudit(id); err != nil {
 		return nil, err
 	}
+	n.socketLog = operator.NewSocketLog(n.audit, log)
 	if n.usage, err = n.openUsage(); err != nil {
 		return nil, err
 	}
@@ -402,6 +406,7 @@ func (n *Node) Close(ctx context.Context) {
 	}
 	if n.audit != nil {
 		n.limits.Flush()
+		n.logClose("counts of calls on the admin socket", n.socketLog.Close())
 		n.logClose("audit log", n.audit.Close(ctx))
 	}
 	n.marking.Wait()

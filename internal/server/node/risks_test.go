@@ -3,7 +3,6 @@ package node_test
 import (
 	"encoding/json"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -135,14 +134,7 @@ func TestRisksAreDocumented(t *testing.T) {
 func TestRisksOfTwoNodes(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	clustered := func() *config.File {
-		ln := testutil.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
-		defer func() { _ = ln.Close() }()
-		f := nodetest.Config(t)
-		f.Cluster = &config.Cluster{Address: ln.Addr().String(), Timeout: time.Second}
-		return f
-	}
-	first, second := clustered(), clustered()
+	first, second := clusteredConfig(t), clusteredConfig(t)
 	first.Listeners[0].TLSBefore = true
 	second.Backup = &config.Backup{Interval: time.Hour, Directory: t.TempDir(), Keep: 1, Command: []string{"true"}}
 	a, _, _ := nodetest.Region(t, first)

@@ -31,6 +31,8 @@ var riskTable = []risk{
 		"Add a node: 'trent operator join-token create', then 'trent operator join' on the new one."},
 	{"no_storage_limit", ofRegion, (*Node).noStorageLimit,
 		"Set both quotas with 'trent operator quotas set'. Nodes need three times the region's limit in memory, plus 512 MiB."},
+	{"one_operator_admits", ofRegion, (*Node).oneOperatorAdmits,
+		"Once all nodes run 0.4.0 or later, run 'trent operator confirmations require' again and have it confirmed."},
 	{"pin_beside_token", ofNode, (*Node).pinBesideToken,
 		"Seal the node with its TPM ('trent operator seal change'), or keep a copy of the PIN elsewhere and supply it from another file system."},
 	{"plain_http", ofNode, (*Node).plainHTTP,
@@ -84,6 +86,13 @@ func (n *Node) tooFewVoters() string {
 func (n *Node) evenVoters() string {
 	if voters := n.cluster.Status().Voters; voters > 0 && voters%2 == 0 {
 		return fmt.Sprintf("%d voters tolerate no more failures than %d.", voters, voters-1)
+	}
+	return ""
+}
+
+func (n *Node) oneOperatorAdmits() string {
+	if st := n.cluster.State(); st.ConfirmationsRequired() && !st.AdmissionsConfirmed() {
+		return "The two-person rule does not cover join tokens and federation: one named operator can get the domain key."
 	}
 	return ""
 }

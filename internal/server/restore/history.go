@@ -298,6 +298,7 @@ var operatorEvents = map[effect][]string{
 	harmless: {
 		"ActivateDomainKey", "ChangeSeal", "CompleteAct", "ConfirmAct", "CreateClientCredentials", "FinishDomainKeyRotation",
 		"SaveSnapshot",
+		"CreateJoinToken", "JoinNode", "PromoteNode", "RemoveNode", // a restore keeps no member and no token
 	},
 }
 

@@ -46,8 +46,8 @@ type AdminError struct {
 	Error string `json:"error"`
 }
 
-// Handler serves the table. It does not authenticate: the admin socket is guarded by its file
-// mode, a listener by package api.
+// Handler serves the table. It neither authenticates nor records: the pipeline calls it, for
+// AdminSocket and for the listeners of package api.
 func (b *Backend) Handler() http.Handler {
 	mux := http.NewServeMux()
 	for _, o := range table {
@@ -88,10 +88,8 @@ func (b *Backend) perform(o *Operation, r *http.Request) (out any, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Irreversible != nil && !confirmed(ctx) && o.Irreversible(body) {
-		if err := b.awaitSecondOperator(ctx, o, r, body); err != nil {
-			return nil, err
-		}
+	if err := b.awaitSecondOperator(ctx, o, r, body, in); err != nil {
+		return nil, err
 	}
 	if o.needsCluster && b.Regions == nil {
 		return nil, errNoCluster

@@ -42,7 +42,7 @@ var (
 				token, err = b.Node.AddSettings(token)
 			}
 			return Token{token, expires}, err
-		}).withOptionalBody()
+		}).withOptionalBody().admitting()
 )
 
 type membersNode interface {
@@ -64,6 +64,11 @@ type SetBackTimeRequest struct {
 // JoinTokenRequest is the request of CreateJoinToken.
 type JoinTokenRequest struct {
 	TTL string `json:"life,omitempty"` // a duration such as 30m
+}
+
+func (in *JoinTokenRequest) check() error {
+	_, err := parseTTL(in.TTL)
+	return err
 }
 
 // Token is a join token or a federation token. It is shown once.

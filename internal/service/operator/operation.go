@@ -50,10 +50,14 @@ type Operation struct {
 	Escalates func(path string, body []byte, st *fsm.State) bool
 	// Irreversible reports whether a request falls under the two-person rule. It is nil if none does.
 	Irreversible func(body []byte) bool
+	// Admits says that the operation lets a node or a region in. Its requests through a listener fall
+	// under the two-person rule, except dry runs.
+	Admits bool
 
 	request, response reflect.Type
-	optionalBody      bool // no body means {}
-	needsCluster      bool // only a node with a cluster block serves it
+	token             func(request any) string // the secret that a request brings; nil if there is none
+	optionalBody      bool                     // no body means {}
+	needsCluster      bool                     // only a node with a cluster block serves it
 	run               func(ctx context.Context, b *Backend, request any) (any, error)
 }
 
@@ -104,6 +108,16 @@ func row[Request, Response any](pattern, action string, level Level, effects eff
 // irreversibleIf puts the requests for which is holds under the two-person rule.
 func (r Row[Request, Response]) irreversibleIf(is func(Request) bool) Row[Request, Response] {
 	r.Irreversible = func(body []byte) bool { return unreadableOr(body, is) }
+	return r
+}
+
+func (r Row[Request, Response]) admitting() Row[Request, Response] {
+	r.Admits = true
+	return r
+}
+
+func (r Row[Request, Response]) withToken(of func(Request) string) Row[Request, Response] {
+	r.token = func(in any) string { return of(*in.(*Request)) }
 	return r
 }
 

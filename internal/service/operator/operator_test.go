@@ -10,6 +10,7 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -61,6 +62,26 @@ func TestRows(t *testing.T) {
 		if o.Irreversible != nil && o.response == reflect.TypeFor[Stream]() {
 			t.Errorf("%s is irreversible, and ConfirmAct cannot return a stream", o.Action)
 		}
+	}
+}
+
+// TestWhatOneOperatorMayDo: a new row for named operators is under the two-person rule, or somebody
+// has decided that it gives neither the domain key nor a way round the rule.
+func TestWhatOneOperatorMayDo(t *testing.T) {
+	want := []string{
+		"ApproveCertificate", "ConfirmAct", "CreateAccount", "CreateServedCredential", "CreateServedStore", "CreateService",
+		"DeleteGuardrail", "PutGuardrail", "PutServedKey", "PutServedPolicy", "SetHomeRegion", "ShareIdentities",
+		"TrustRegion", "UnblockServedStore", "WithdrawAct",
+	}
+	var alone []string
+	for _, o := range All() {
+		if o.Level == Named && o.Irreversible == nil && !o.Admits {
+			alone = append(alone, o.Action)
+		}
+	}
+	slices.Sort(alone)
+	if diff := cmp.Diff(want, alone); diff != "" {
+		t.Errorf("one named operator may (-want +got):\n%s", diff)
 	}
 }
 

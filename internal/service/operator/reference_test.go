@@ -23,7 +23,8 @@ const referenceHead = `# Operator API reference
 [Operate remotely](../operations/operator-api.md) says who may call what. Paths are those of the admin socket. On a
 listener they begin with ~/trent~, and requests are signed with Signature Version 4 for the service
 ~trent~. Bodies are JSON of at most 1 MiB. A query parameter that is a switch is on with any value.
-*Irreversible* marks actions with requests under the [two-person rule](../operations/confirmations.md).
+*Irreversible* marks actions with requests under the [two-person rule](../operations/confirmations.md),
+and *admits* those that are under it unless they come over the admin socket.
 
 A success has status 200. A failure has the body ~{"error": "…"}~ and one of these:
 
@@ -71,6 +72,9 @@ func referenceLine(o *Operation) string {
 	}
 	if o.Irreversible != nil {
 		action += ", irreversible"
+	}
+	if o.Admits {
+		action += ", admits"
 	}
 	if o.Escalates != nil {
 		action += ", [some requests](../operations/operator-api.md#what-no-policy-allows) by named operators only"

@@ -26,7 +26,7 @@ var (
 			}
 			token, expires, err := b.Regions.NewToken(ctx, in.Region, ttl)
 			return Token{token, expires}, err
-		}).withCluster()
+		}).withCluster().admitting()
 	ListFederationTokens = row("GET /v1/region-tokens", "ListFederationTokens", Policy,
 		effect.ReadsMetadata, "operator region token list",
 		func(ctx context.Context, b *Backend, _ None) ([]federation.TokenInfo, error) {
@@ -41,12 +41,12 @@ var (
 		effect.GrantsRights, "operator region join",
 		func(ctx context.Context, b *Backend, in FederateRequest) (*federation.Accepted, error) {
 			return b.Regions.Accept(ctx, in.Token, in.DryRun)
-		}).withCluster()
+		}).withCluster().admitting().withToken(func(in FederateRequest) string { return in.Token })
 	ConfirmRegion = row("POST /v1/regions/{name}/confirm", "ConfirmRegion", Named,
 		effect.GrantsRights, "operator region confirm",
 		func(ctx context.Context, b *Backend, in ByName) (None, error) {
 			return None{}, b.Regions.Confirm(ctx, in.Name)
-		}).withCluster()
+		}).withCluster().admitting()
 	UnfederateRegion = row("DELETE /v1/regions/{name}", "UnfederateRegion", Policy,
 		effect.RevokesRights, "operator region remove",
 		func(ctx context.Context, b *Backend, in ByName) (None, error) {
@@ -93,6 +93,11 @@ var (
 type FederationTokenRequest struct {
 	Region string `json:"region"`
 	TTL    string `json:"life,omitempty"` // a duration such as 30m
+}
+
+func (in *FederationTokenRequest) check() error {
+	_, err := parseTTL(in.TTL)
+	return err
 }
 
 // FederateRequest is the request of FederateRegion.
