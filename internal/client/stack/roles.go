@@ -174,7 +174,9 @@ func (r *run) managedPolicy(id string, p *properties) (map[string]string, error)
 		return nil, err
 	}
 	m.on = holder{kindPolicy, arn}
-	switch live := r.policies[arn]; {
+	switch live, namesake := r.policies[arn], r.policyNamed(name); {
+	case live == nil && namesake != nil:
+		err = errFixed("the policy "+name, field{name: "Path", have: namesake.Path})
 	case live == nil:
 		r.say("create", &m, "policy %s", name)
 		r.claimed[m.key] = m.on
@@ -200,6 +202,16 @@ func (r *run) managedPolicy(id string, p *properties) (map[string]string, error)
 		err = r.attach(id, roles[i], arn)
 	}
 	return map[string]string{"": arn, "PolicyArn": arn}, err
+}
+
+// policyNamed returns the policy that has a name, which is taken whatever the policy's path is.
+func (r *run) policyNamed(name string) *awsclient.PolicyDetail {
+	for _, p := range r.policies {
+		if p.Name == name {
+			return p
+		}
+	}
+	return nil
 }
 
 // dropVersions deletes the versions that are not in force, since a policy has room for five.

@@ -292,6 +292,10 @@ func errForeign(what string) error {
 	return fmt.Errorf("%s exists already, and is not of this stack; remove it, or choose another name", what)
 }
 
+func errFixed(what string, f field) error {
+	return fmt.Errorf("%s of %s is %q and cannot change; for a new one, give it another name in the template", f.name, what, f.have)
+}
+
 // field is a property as it is and as it should be.
 type field struct {
 	name, have, want string
@@ -308,7 +312,7 @@ func (r *run) update(m, old *mark, what string, fields ...field) error {
 	}
 	for _, f := range fields {
 		if f.set == nil {
-			return fmt.Errorf("%s of %s is %q and cannot change; for a new one, give it another name in the template", f.name, what, f.have)
+			return errFixed(what, f)
 		}
 	}
 	for _, f := range fields {
