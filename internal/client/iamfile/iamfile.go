@@ -8,8 +8,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -142,6 +142,7 @@ type importer struct {
 	c             *awsclient.Client
 	out           io.Writer
 	from, account string
+	unfinished    []*fileIdentity // roles that do not have their trust policy yet
 }
 
 // Import brings the text of a file into the account, and prints what it creates or changes.
@@ -156,7 +157,7 @@ func Import(ctx context.Context, c *awsclient.Client, text []byte, out io.Writer
 	if err != nil {
 		return err
 	}
-	m := &importer{c, out, f.Account, account}
+	m := &importer{c: c, out: out, from: f.Account, account: account}
 	for i := range f.Providers {
 		if err := m.provider(ctx, &f.Providers[i]); err != nil {
 			return fmt.Errorf("provider %s: %w", f.Providers[i].URL, err)
@@ -177,6 +178,11 @@ func Import(ctx context.Context, c *awsclient.Client, text []byte, out io.Writer
 			}
 		}
 	}
+	for _, role := range m.unfinished {
+		if err := m.putTrust(ctx, role, m.trust(role)); err != nil {
+			return fmt.Errorf("role %s: %w; nobody can assume the role until it has a trust policy", role.Name, err)
+		}
+	}
 	for _, left := range f.Credentials {
 		m.say("not imported: %q of the user %q; enrol its client again, unless the user has it still", left.Kind+" "+left.ID, left.User)
 	}
@@ -192,8 +198,14 @@ func (m *importer) local(arn string) string {
 
 // trust is a role's trust policy with this account's principals in the place of the file's.
 func (m *importer) trust(f *fileIdentity) string {
-	return strings.ReplaceAll(string(f.Trust), ":iam::"+m.from+":", ":iam::"+m.account+":")
+	text := strings.ReplaceAll(string(f.Trust), ":iam::"+m.from+":", ":iam::"+m.account+":")
+	return awsPrincipals.ReplaceAllStringFunc(text, func(principals string) string {
+		return strings.ReplaceAll(principals, `"`+m.from+`"`, `"`+m.account+`"`)
+	})
 }
+
+// awsPrincipals matches the place in a policy where an account's number alone is a principal.
+var awsPrincipals = regexp.MustCompile(`"AWS"\s*:\s*("[^"]*"|\[[^\]]*\])`)
 
 // policy makes a managed policy, or puts the file's document in force if another is.
 func (m *importer) policy(ctx context.Context, p *filePolicy) error {
@@ -254,64 +266,89 @@ func sameJSON(a, b string) bool {
 	return string(p) == string(q)
 }
 
-// identity makes a group, user or role, and gives it what the file says.
+// identity makes a group, user or role, and gives it what the file says. The boundary comes first,
+// so that an import that fails leaves nobody with more permissions than the file gives.
 func (m *importer) identity(ctx context.Context, kind string, f *fileIdentity) error {
-	name := url.Values{kind + "Name": {f.Name}}
-	with := func(more ...string) url.Values {
-		v := url.Values{kind + "Name": {f.Name}}
-		for i := 0; i < len(more); i += 2 {
-			v.Set(more[i], more[i+1])
+	call := func(operation string, more ...string) error {
+		in := url.Values{kind + "Name": {f.Name}}
+		for pair := range slices.Chunk(more, 2) {
+			in.Set(pair[0], pair[1])
 		}
-		return v
+		return m.c.IAM(ctx, operation, in, nil)
 	}
-	in := with("Path", f.Path)
+	var boundary []string
+	if f.Boundary != "" {
+		boundary = []string{"PermissionsBoundary", m.local(f.Boundary)}
+	}
+	settings := []string{"Description", f.Description, "MaxSessionDuration", strconv.Itoa(max(f.MaxSession, 3600))}
+	in := append([]string{"Path", f.Path}, boundary...)
+	var err error
 	if kind == "Role" {
-		in.Set("AssumeRolePolicyDocument", m.trust(f))
-		in.Set("Description", f.Description)
-		in.Set("MaxSessionDuration", strconv.Itoa(max(f.MaxSession, 3600)))
+		err = m.withTrust(f, func(trust string) error {
+			return call("CreateRole", slices.Concat(in, settings, []string{"AssumeRolePolicyDocument", trust})...)
+		})
+	} else {
+		err = call("Create"+kind, in...)
 	}
-	err := m.c.IAM(ctx, "Create"+kind, in, nil)
-	switch {
-	case err == nil:
+	exists := awsclient.IsCode(err, "EntityAlreadyExists")
+	if err == nil {
 		m.say("created %s %s", strings.ToLower(kind), f.Name)
-	case !awsclient.IsCode(err, "EntityAlreadyExists"):
+	} else if !exists {
 		return err
-	case kind == "Role":
-		if err := m.c.IAM(ctx, "UpdateAssumeRolePolicy", with("PolicyDocument", m.trust(f)), nil); err != nil {
+	}
+	if boundary != nil {
+		if err := call("Put"+kind+"PermissionsBoundary", boundary...); err != nil {
 			return err
 		}
-		in := with("Description", f.Description, "MaxSessionDuration", strconv.Itoa(max(f.MaxSession, 3600)))
-		if err := m.c.IAM(ctx, "UpdateRole", in, nil); err != nil {
+	}
+	if exists && kind == "Role" {
+		err := m.withTrust(f, func(trust string) error { return m.putTrust(ctx, f, trust) })
+		if err != nil {
+			return err
+		}
+		if err := call("UpdateRole", settings...); err != nil {
 			return err
 		}
 	}
 	for policy, document := range f.Inline {
-		if err := m.c.IAM(ctx, "Put"+kind+"Policy", with("PolicyName", policy, "PolicyDocument", string(document)), nil); err != nil {
+		if err := call("Put"+kind+"Policy", "PolicyName", policy, "PolicyDocument", string(document)); err != nil {
 			return err
 		}
 	}
 	for _, policy := range f.Attached {
-		if err := m.c.IAM(ctx, "Attach"+kind+"Policy", with("PolicyArn", m.local(policy)), nil); err != nil {
-			return err
-		}
-	}
-	return m.rest(ctx, kind, f, name, with)
-}
-
-func (m *importer) rest(ctx context.Context, kind string, f *fileIdentity, name url.Values, with func(...string) url.Values) error {
-	if f.Boundary != "" {
-		if err := m.c.IAM(ctx, "Put"+kind+"PermissionsBoundary", with("PermissionsBoundary", m.local(f.Boundary)), nil); err != nil {
+		if err := call("Attach"+kind+"Policy", "PolicyArn", m.local(policy)); err != nil {
 			return err
 		}
 	}
 	for _, group := range f.Groups {
-		if err := m.c.IAM(ctx, "AddUserToGroup", with("GroupName", group), nil); err != nil {
+		if err := call("AddUserToGroup", "GroupName", group); err != nil {
 			return err
 		}
 	}
 	if len(f.Tags) == 0 {
 		return nil
 	}
-	maps.Copy(name, tagValues(f.Tags))
-	return m.c.IAM(ctx, "Tag"+kind, name, nil)
+	tags := tagValues(f.Tags)
+	tags.Set(kind+"Name", f.Name)
+	return m.c.IAM(ctx, "Tag"+kind, tags, nil)
+}
+
+// withTrust calls set with a role's trust policy. IAM refuses one that names a role that is yet to
+// be imported: then nobody can assume the role until the end of the import.
+func (m *importer) withTrust(f *fileIdentity, set func(trust string) error) error {
+	err := set(m.trust(f))
+	if !awsclient.IsCode(err, "MalformedPolicyDocument") {
+		return err
+	}
+	m.unfinished = append(m.unfinished, f)
+	return set(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"sts:AssumeRole","Principal":{"AWS":"` +
+		m.account + `"}}]}`)
+}
+
+func (m *importer) putTrust(ctx context.Context, f *fileIdentity, trust string) error {
+	err := m.c.IAM(ctx, "UpdateAssumeRolePolicy", url.Values{"RoleName": {f.Name}, "PolicyDocument": {trust}}, nil)
+	if awsclient.IsCode(err, "UnmodifiableEntity") { // a service-linked role always trusts its service
+		return nil
+	}
+	return err
 }

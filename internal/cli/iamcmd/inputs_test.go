@@ -1,0 +1,87 @@
+package iamcmd
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/trentkms/trent/internal/cli/clitest"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/iamfile"
+	"github.com/trentkms/trent/internal/testing/inputtest"
+	"github.com/trentkms/trent/internal/testing/testutil"
+)
+
+// TestInputs imports each member of an identity file, into an empty account and over the file that
+// lacks the member. The result is the export, so a member that either direction loses is missed.
+func TestInputs(t *testing.T) {
+	t.Parallel()
+	members := inputtest.Load(t, "../../client/iamfile").Members("identityFile", "json")
+	s := clitest.Serve(t)
+	inputtest.Matters(t, "testdata/inputs.txt", inputtest.Each(members, "create", "update"), func(trial inputtest.Trial) string {
+		c, ctx := s.NewAccount(), t.Context()
+		list, _, _ := strings.Cut(trial.Word(1), ".")
+		file := func(members string) []byte {
+			return []byte("{" + strings.ReplaceAll(members, "$list", list) + "}")
+		}
+		// An import removes nothing, so only the half with the input has a file before it.
+		var result, exported bytes.Buffer
+		if trial.Word(0) == "update" && trial.With {
+			if err := iamfile.Import(ctx, c, file(trial.Opposite), &exported); err != nil {
+				t.Errorf("%s: importing %s: %v", trial.Input, trial.Opposite, err)
+			}
+			exported.Reset()
+		}
+		if err := iamfile.Import(ctx, c, file(trial.Text), &result); err != nil {
+			fmt.Fprintln(&result, "refused:", err)
+		}
+		if err := iamfile.Export(ctx, c, &exported); err != nil {
+			t.Fatal(err)
+		}
+		if err := json.Compact(&result, exported.Bytes()); err != nil {
+			t.Fatal(err)
+		}
+		return strings.ReplaceAll(result.String(), testutil.Must(c.Account(ctx))(t), "OWN")
+	})
+}
+
+// TestImportOfServiceLinkedRoles: KMS makes such a role unasked, so many exports have one.
+func TestImportOfServiceLinkedRoles(t *testing.T) {
+	t.Parallel()
+	s, ctx := clitest.Serve(t), t.Context()
+	from, to := s.NewAccount(), s.NewAccount()
+	if err := from.KMS(ctx, "CreateKey", map[string]any{"MultiRegion": true}, nil); err != nil {
+		t.Fatal(err)
+	}
+	for operation, in := range map[string]url.Values{
+		"CreateServiceLinkedRole": {"AWSServiceName": {"autoscaling.amazonaws.com"}, "CustomSuffix": {"a_b"}, "Description": {"d"}},
+		"TagRole": {
+			"RoleName": {"AWSServiceRoleForKeyManagementServiceMultiRegionKeys"}, "Tags.member.1.Key": {"a"}, "Tags.member.1.Value": {"b"},
+		},
+	} {
+		if err := from.IAM(ctx, operation, in, nil); err != nil {
+			t.Fatalf("%s: %v", operation, err)
+		}
+	}
+	export := func(c *awsclient.Client) string {
+		var file strings.Builder
+		if err := iamfile.Export(ctx, c, &file); err != nil {
+			t.Fatal(err)
+		}
+		return strings.ReplaceAll(file.String(), testutil.Must(c.Account(ctx))(t), "999988887777")
+	}
+	for _, into := range []string{"an empty account", "an account that has them"} {
+		if err := iamfile.Import(ctx, to, []byte(export(from)), io.Discard); err != nil {
+			t.Errorf("importing into %s: %v", into, err)
+		}
+		if diff := cmp.Diff(export(from), export(to)); diff != "" {
+			t.Errorf("after importing into %s (-want +got):\n%s", into, diff)
+		}
+	}
+}
