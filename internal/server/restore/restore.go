@@ -8,7 +8,6 @@ package restore
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -137,7 +136,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	}
 	// Stopping before the rule was turned on does not get around it.
 	waits := len(report.Gaps)+len(report.Returned) > 0 && (from.State.ConfirmationsRequired() || from.Latest.ConfirmationsRequired())
-	digest := report.confirmed()
+	digest := r.confirmed(report)
 	if waits && r.Confirmation == "" {
 		return nil, exit.Held(fmt.Errorf("this restore needs a second operator's confirmation: have one run 'trent operator confirmations restore %s', "+
 			"and pass the code it prints as --confirmation", digest))
@@ -179,18 +178,6 @@ func (r *Options) step(name string) {
 	if r.Progress != nil {
 		r.Progress(name)
 	}
-}
-
-// confirmed returns the digest that a second operator confirms: of the state, and of the deleted keys that return.
-func (r *Report) confirmed() string {
-	digest := r.Snapshot.Digest
-	if r.Replay != nil {
-		digest = r.Replay.Digest
-	}
-	if len(r.Returned) > 0 {
-		digest = fmt.Sprintf("%x", sha256.Sum256([]byte(digest+"\x00"+strings.Join(r.Returned, "\x00"))))
-	}
-	return digest
 }
 
 // choose picks the snapshot if File is a directory.
