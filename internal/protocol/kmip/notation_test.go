@@ -27,6 +27,7 @@ type session struct {
 	conn   net.Conn
 	minor  int
 	header string   // further members of the header
+	change []string // pairs of a text in the message and its replacement
 	ids    []string // $1, $2, …
 	random [][]byte // #1, #2, …
 	sent   string
@@ -67,6 +68,8 @@ func (s *session) value(text string) any {
 		return make([]byte, n)
 	case 'd':
 		return time.Now().AddDate(0, 0, n)
+	case 'i':
+		return time.Duration(n) * time.Second
 	case 't', 'f':
 		return text == "true"
 	}
@@ -121,7 +124,7 @@ func (s *session) encode(line string) []byte {
 		text += fmt.Sprintf(" BatchItem{ Operation=e%d UniqueBatchItemID=x%02x RequestPayload{ %s } }", operations[name], i, payload)
 	}
 	s.sent += line
-	words := token.FindAllString(text+" }", -1)
+	words := token.FindAllString(strings.NewReplacer(s.change...).Replace(text)+" }", -1)
 	return ttlv.MarshalTTLV(s.members(&words)[0])
 }
 

@@ -89,7 +89,9 @@ func (c *client) send(request string, headers ...string) (int, string) {
 		return c.last[name]
 	})
 	r := testutil.Must(http.NewRequestWithContext(c.t.Context(), words[0], c.address+"/v1/"+words[1], strings.NewReader(body)))(c.t)
-	r.Header.Set("X-Vault-Token", c.token)
+	if c.token != "" {
+		r.Header.Set("X-Vault-Token", c.token)
+	}
 	for pair := range slices.Chunk(headers, 2) {
 		r.Header.Add(pair[0], pair[1])
 	}
