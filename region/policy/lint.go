@@ -10,7 +10,7 @@ import (
 
 // Flaw is something in a valid document that cannot be what its author meant.
 type Flaw struct {
-	Code      string // UnknownAction, UnknownConditionKey or NoEffect
+	Code      string // UnknownAction, UnknownConditionKey, NoEffect or SecretsOpen
 	Statement int    // counted from 1
 	Message   string
 }
@@ -29,6 +29,7 @@ func (p *Policy) Lint(budget *work.Budget, actions []string, keyARN string) []Fl
 		l.number = i + 1
 		l.checkActions(s)
 		l.checkEffect(s)
+		l.checkSecrets(s)
 		for j := range s.conditions {
 			l.checkCondition(s, &s.conditions[j])
 		}
@@ -39,6 +40,7 @@ func (p *Policy) Lint(budget *work.Budget, actions []string, keyARN string) []Fl
 type linter struct {
 	evaluation
 	doc            *Policy
+	together       []*Policy // all documents that decide with doc, nil if they are not known
 	actions, lower []string
 	number         int
 	flaws          []Flaw

@@ -148,6 +148,7 @@ type findings struct {
 
 var warningCodes = []string{
 	"Public", "CrossAccount", "Lockout", "CallerLockout", "UnknownAction", "UnknownConditionKey", "UnknownPrincipal", "NoEffect",
+	"SecretsOpen",
 }
 
 // addFlag adds --fail-on, which knows warnings and some other things. The first of these is a default too.
@@ -373,7 +374,7 @@ func checkCommand() *cobra.Command {
 			}), f.err())
 		},
 	}
-	cmd.Flags().StringVar(&kind, "type", "KeyPolicy", "KeyPolicy, IdentityPolicy, TrustPolicy, Boundary or Guardrail")
+	cmd.Flags().StringVar(&kind, "type", "KeyPolicy", "KeyPolicy, IdentityPolicy, TrustPolicy, Boundary, Guardrail or EndpointPolicy")
 	f.addFlag(cmd)
 	cli.FormatFlag(cmd, &as)
 	return cmd

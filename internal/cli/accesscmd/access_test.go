@@ -16,12 +16,15 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/google/go-cmp/cmp"
+	"github.com/spf13/cobra"
 
+	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/internal/base/clientcert"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/cli/operatorcmd"
 	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/server/node/nodetest"
 	"github.com/trentkms/trent/internal/service/access"
 )
 
@@ -32,8 +35,11 @@ type lab struct {
 	key  string
 }
 
-func newLab(t *testing.T) *lab {
-	l := &lab{Served: clitest.Serve(t, Command, InventoryCommand, operatorcmd.Command)}
+func newLab(t *testing.T) *lab { return labOf(t, nodetest.Config(t)) }
+
+func labOf(t *testing.T, f *config.File) *lab {
+	commands := []func() *cobra.Command{Command, InventoryCommand, operatorcmd.Command}
+	l := &lab{Served: &clitest.Served{Served: nodetest.Serve(t, f), Commands: commands}}
 	l.root = l.client(l.ID, l.Secret)
 	var made struct{ KeyMetadata struct{ Arn string } }
 	l.check(l.root.KMS(t.Context(), "CreateKey", request{"Description": "=orders"}, &made))
@@ -370,4 +376,26 @@ func TestInventory(t *testing.T) {
 	l.ID, l.Secret = l.accessKey("ann")
 	l.run(1, "inventory", "alias/orders", "Left out: what needs kms:DescribeKey, for 3 of the keys", "Left out: client certificates",
 		"!=orders", "!team", "!Public")
+}
+
+func TestDenyThatLeavesSecretsOpen(t *testing.T) {
+	f := nodetest.Config(t)
+	const outside = `"Effect":"Deny","Resource":"*","Condition":{"NotIpAddress":{"aws:SourceIp":"127.0.0.0/8"}},"Action":`
+	l := &lab{Served: &clitest.Served{Served: &nodetest.Served{T: t, File: f}}}
+	endpoint := l.file(allow("*")+`,"Principal":"*"`, denyKMS+`,"Principal":{"AWS":"444455556666"}`)
+	f.Listeners[0].EndpointID, f.Listeners[0].EndpointPolicyFile = "vpce-0123456789abcdef0", endpoint
+	l = labOf(t, f)
+	office, secrets := l.file(outside+`"kms:*"`), l.file(outside+`"secrets:*"`)
+	const advice = `Statement 1 denies kms:Decrypt but not the secrets of KV mounts and KMIP clients. Add "secrets:*" to its Action.`
+	l.run(3, "access check --type Guardrail "+office, "Warning (SecretsOpen): "+advice)
+	l.run(3, "access check --fail-on SecretsOpen --type EndpointPolicy "+endpoint, "Statement 2 denies")
+
+	l.ID, l.Secret = l.Operator("olga")
+	put := "operator guardrail put " + f.Account
+	l.run(0, "operator status", "endpoint_omits_secrets", "but not secrets: api.", "!guardrail_omits_secrets")
+	l.run(0, put+" office "+office, "Warning: guard rail office: "+advice)
+	l.run(0, "operator status", "guardrail_omits_secrets", f.Account+"/office.")
+	l.run(0, put+" secrets "+secrets, "!Warning")
+	l.run(0, put+" office "+office, "!Warning")
+	l.run(0, "operator status", "!guardrail_omits_secrets")
 }

@@ -39,16 +39,43 @@ func guardrailPutCommand() *cobra.Command {
 			if err := operator.PutGuardrail.Do(cmd.Context(), &f, in); err != nil {
 				return err
 			}
-			if doc, err := policy.ParseStored(in.Document, policy.Guardrail); err == nil {
-				for _, w := range access.Lint(nil, doc, "") {
-					_ = terminal.Say(cmd.ErrOrStderr(), "Warning: %s\n", w.Message)
-				}
+			all, err := operator.ListGuardrails.Call(cmd.Context(), &f, operator.ByAccount{Account: in.Account})
+			if err != nil {
+				all = nil // the guard rail is in force, and is judged alone
+			}
+			for _, warning := range guardrailWarnings(in.Document, all) {
+				_ = terminal.Say(cmd.ErrOrStderr(), "Warning: %s\n", warning)
 			}
 			return nil
 		},
 	}
 	f.Add(cmd)
 	return cmd
+}
+
+// guardrailWarnings returns the warnings about a document that was put. Whether secrets are open
+// depends on all guard rails of the account, and a new Allow can open a gap in an old one.
+func guardrailWarnings(document string, all []region.Guardrail) (warnings []string) {
+	if doc, err := policy.ParseStored(document, policy.Guardrail); err == nil {
+		for _, w := range access.Lint(nil, doc, "") {
+			if w.Code != "SecretsOpen" || all == nil {
+				warnings = append(warnings, w.Message)
+			}
+		}
+	}
+	var docs []*policy.Policy
+	var names []string
+	for _, g := range all {
+		if doc, err := policy.ParseStored(g.Document, policy.Guardrail); err == nil {
+			docs, names = append(docs, doc), append(names, g.Name)
+		}
+	}
+	for i, flaws := range policy.OpenSecrets(nil, docs...) {
+		for _, flaw := range flaws {
+			warnings = append(warnings, "guard rail "+names[i]+": "+flaw.Message)
+		}
+	}
+	return warnings
 }
 
 func guardrailListCommand() *cobra.Command {

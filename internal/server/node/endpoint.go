@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/cluster/notify"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/textfile"
+	"github.com/trentkms/trent/region/policy"
 )
 
 // endpointPolicyEvery is how often the file of an endpoint policy is checked.
@@ -19,16 +21,23 @@ const endpointPolicyEvery = time.Second
 // NewEndpoint returns what a listener of the API adds to its requests. Its policy is read again when the file changes, as long as the
 // context lasts. If the file cannot be read or is not a policy, the old one stays in force, and the log says so.
 func NewEndpoint(ctx context.Context, l *config.Listener, log *slog.Logger) (*api.Endpoint, error) {
-	e := &api.Endpoint{VpceID: l.EndpointID, VpcID: l.VpcID, Secure: l.TLSBefore}
-	if l.EndpointPolicyFile == "" {
-		return e, nil
+	f, err := openEndpoint(ctx, l, log)
+	if err != nil {
+		return nil, err
 	}
-	f := policyFile{path: l.EndpointPolicyFile, endpoint: e}
+	return f.endpoint, nil
+}
+
+func openEndpoint(ctx context.Context, l *config.Listener, log *slog.Logger) (*policyFile, error) {
+	f := &policyFile{path: l.EndpointPolicyFile, endpoint: &api.Endpoint{VpceID: l.EndpointID, VpcID: l.VpcID, Secure: l.TLSBefore}}
+	if f.path == "" {
+		return f, nil
+	}
 	if err := f.load(); err != nil {
 		return nil, fmt.Errorf("listener %q: %w", l.Name, err)
 	}
 	go f.follow(ctx, log.With("listener", l.Name))
-	return e, nil
+	return f, nil
 }
 
 // policyFile is the file of an endpoint policy.
@@ -37,6 +46,8 @@ type policyFile struct {
 	endpoint *api.Endpoint
 	changed  time.Time
 	size     int64
+	// opensSecrets says that the policy in force restricts kms:Decrypt but not secrets.
+	opensSecrets atomic.Bool
 }
 
 func (f *policyFile) load() error {
@@ -50,6 +61,9 @@ func (f *policyFile) load() error {
 	}
 	if err := f.endpoint.SetPolicy(string(text)); err != nil {
 		return fmt.Errorf("%s: %w", f.path, err)
+	}
+	if doc, err := policy.Parse(string(text), policy.EndpointPolicy); err == nil {
+		f.opensSecrets.Store(len(policy.OpenSecrets(nil, doc)[0]) > 0)
 	}
 	f.changed, f.size = info.ModTime(), info.Size()
 	return nil

@@ -68,6 +68,8 @@ type Node struct {
 	certificates  certificates
 	// addresses are those of the open listeners, by name.
 	addresses sync.Map
+	// policyFiles has the *policyFile of each listener that can have an endpoint policy, by name.
+	policyFiles sync.Map
 	// listening has the *places.Listener of each listener, by name.
 	listening sync.Map
 	limits    *limits

@@ -39,6 +39,10 @@ var riskTable = []risk{
 		"Remove plain_http from the listener, or set tls_terminated if TLS ends at a load balancer."},
 	{"open_route", ofNode, (*Node).openRoutes,
 		"Set accounts in the route block to those that may use it, on every node."},
+	{"guardrail_omits_secrets", ofRegion, (*Node).guardrailsOpenToSecrets,
+		"Add secrets:* beside the kms: actions, and put it again. 'trent access check --type Guardrail FILE' names the statement."},
+	{"endpoint_omits_secrets", ofNode, (*Node).endpointsOpenToSecrets,
+		"Add secrets:* beside the kms: actions; no restart is needed. 'trent access check --type EndpointPolicy FILE' names the statement."},
 	{"certificate_expiring", ofNode, (*Node).expiringCertificates,
 		"Replace a listener's certificate files; no restart is needed. Trent renews its own: the node's log says why it could not."},
 }

@@ -64,10 +64,12 @@ func (n *Node) OpenListener(l *config.Listener) (*Listener, error) {
 	if l.Serves == config.ServesXKS {
 		return n.OpenAddress(*l, n.inject.Handler(n.parting(n.proxy)))
 	}
-	via, err := NewEndpoint(n.life, l, n.log)
+	file, err := openEndpoint(n.life, l, n.log)
 	if err != nil {
 		return nil, err
 	}
+	n.policyFiles.Store(l.Name, file)
+	via := file.endpoint
 	if l.Serves == config.ServesVault {
 		return n.OpenAddress(*l, n.inject.Handler(n.parting(n.vault(via))))
 	}

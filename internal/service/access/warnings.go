@@ -18,7 +18,7 @@ import (
 // CheckPolicyInput asks for the warnings about a document that belongs to nothing yet.
 type CheckPolicyInput struct {
 	Policy     string `wire:"Policy,required" is:"PolicyType"`
-	PolicyType string `wire:"PolicyType,required" pattern:"KeyPolicy|IdentityPolicy|TrustPolicy|Boundary|Guardrail"`
+	PolicyType string `wire:"PolicyType,required" pattern:"KeyPolicy|IdentityPolicy|TrustPolicy|Boundary|Guardrail|EndpointPolicy"`
 }
 
 // Resolve implements region.Input: a caller who may simulate documents may check them.
@@ -34,7 +34,7 @@ type CheckPolicyOutput struct {
 
 var policyTypes = map[string]policy.Kind{
 	"KeyPolicy": policy.KeyPolicy, "IdentityPolicy": policy.IdentityPolicy, "TrustPolicy": policy.TrustPolicy,
-	"Boundary": policy.Boundary, "Guardrail": policy.Guardrail,
+	"Boundary": policy.Boundary, "Guardrail": policy.Guardrail, "EndpointPolicy": policy.EndpointPolicy,
 }
 
 // CheckPolicy returns the warnings that need neither a key nor the account's IAM policies. A key policy

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/trentkms/trent/api/facts"
+	"github.com/trentkms/trent/region/policy"
+)
+
+// maxListedGuardrails keeps a finding readable in a region with many accounts.
+const maxListedGuardrails = 10
+
+func (n *Node) guardrailsOpenToSecrets() string {
+	var found []string
+	for limits := range n.cluster.State().AllAccountLimits() {
+		var docs []*policy.Policy
+		var names []string
+		for _, g := range limits.Guardrails {
+			// A document that does not compile refuses every request of the account.
+			if doc, err := facts.Compile(nil, limits.Account, policy.Guardrail, g.Document, nil); err == nil {
+				docs, names = append(docs, doc), append(names, g.Name)
+			}
+		}
+		for i, flaws := range policy.OpenSecrets(nil, docs...) {
+			if len(flaws) > 0 {
+				found = append(found, limits.Account+"/"+names[i])
+			}
+		}
+	}
+	what := "Guard rails that restrict kms:Decrypt but not secrets"
+	if len(found) > maxListedGuardrails {
+		slices.Sort(found)
+		what, found = fmt.Sprintf("%s (%d of %d)", what, maxListedGuardrails, len(found)), found[:maxListedGuardrails]
+	}
+	return listOf(what, found)
+}
+
+func (n *Node) endpointsOpenToSecrets() string {
+	var names []string
+	for name, f := range n.policyFiles.Range {
+		if f.(*policyFile).opensSecrets.Load() {
+			names = append(names, name.(string))
+		}
+	}
+	return listOf("Listeners whose endpoint policy restricts kms:Decrypt but not secrets", names)
+}
