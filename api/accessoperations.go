@@ -11,8 +11,8 @@ func accessOperations() []*Operation {
 	return []*Operation{
 		repeatable(define(Row{
 			Name: "CreateGrant", Class: Write, CrossAccount: true,
-			Effects: effect.GrantsRights,
-			States:  keystate.Grantable, Rate: 50, Conditions: "OfContext OfKey OfNewGrant",
+			Effects: effect.GrantsRights, Lead: effect.ByGrant,
+			States: keystate.Grantable, Rate: 50, Conditions: "OfContext OfKey OfNewGrant",
 			Errors: also(
 				ofKey, fault.DisabledException, fault.InvalidGrantTokenException, fault.LimitExceededException,
 				fault.DryRunOperationException,
@@ -52,7 +52,7 @@ func accessOperations() []*Operation {
 			Request: []string{"Limit", "Marker", "RetiringPrincipal", "RetiringServicePrincipal"},
 		}, service.ListRetirableGrants),
 		define(Row{
-			Name: "PutKeyPolicy", Class: Write, Effects: effect.ChangesRights,
+			Name: "PutKeyPolicy", Class: Write, Effects: effect.ChangesRights, Lead: effect.ByKeyPolicy,
 			States: keystate.Always, Rate: 15, Quota: QuotaOfChanges, Conditions: "OfKey BypassPolicyLockoutSafetyCheck PolicyName",
 			Errors:  also(ofKey, fault.MalformedPolicyDocumentException, fault.UnsupportedOperationException, fault.LimitExceededException),
 			Request: []string{"KeyId", "PolicyName", "Policy", "BypassPolicyLockoutSafetyCheck"},

@@ -13,6 +13,7 @@ func analysisOperations() []*Operation {
 		define(analysisRow("GetKeyAccess", "KeyId", "Actions", "Principal", "IncludeNoAccess", "Limit"), access.GetKeyAccess),
 		define(analysisRow("CompareKeyPolicies", "KeyId", "Actions", "Limit"), access.CompareKeyPolicies),
 		define(analysisRow("CheckPolicy", "PolicyType"), access.CheckPolicy),
+		define(analysisRow("CheckKeyrings", "Limit"), access.CheckKeyrings),
 		define(analysisRow("ListKeyInventory", "Limit"), access.ListKeyInventory),
 	}
 }

@@ -110,8 +110,8 @@ func cryptoOperations() []*Operation {
 		}, service.GetPublicKey),
 		define(Row{
 			Name: "ReEncrypt", Class: Crypto, Aliases: true, CrossAccount: true,
-			Effects: effect.UsesKey,
-			Usage:   shape.KeyUsageEncryptDecrypt, States: keystate.Usable, Quota: QuotaOfKeys, Conditions: "OfData ReEncryptOnSameKey",
+			Effects: effect.UsesKey, Lead: effect.ByReEncryption,
+			Usage: shape.KeyUsageEncryptDecrypt, States: keystate.Usable, Quota: QuotaOfKeys, Conditions: "OfData ReEncryptOnSameKey",
 			Permissions: []string{"ReEncryptFrom", "ReEncryptTo"},
 			Errors:      also(ofUse, fault.InvalidCiphertextException, fault.IncorrectKeyException),
 			Request: []string{

@@ -18,7 +18,7 @@ func keyOperations() []*Operation {
 			Response: RespondKeyARN,
 		}, service.CancelKeyDeletion), service.KeyOutputAgain),
 		define(Row{
-			Name: "CreateAlias", Class: Write, Effects: effect.GrantsRights,
+			Name: "CreateAlias", Class: Write, Effects: effect.GrantsRights, Lead: effect.ByAliases,
 			States: keystate.NotPendingDeletion, Rate: 5, Conditions: "OfKey", Further: ofAlias,
 			Errors: []fault.Code{
 				fault.DependencyTimeoutException, fault.AlreadyExistsException, fault.NotFoundException, fault.InvalidAliasNameException,
@@ -45,7 +45,7 @@ func keyOperations() []*Operation {
 			Differs: "A retry of the same SDK call gets the first answer, and no second key: the SDK's invocation id tells a retry.",
 		}, service.CreateKey), service.CreateKeyAgain),
 		define(Row{
-			Name: "DeleteAlias", Class: Write, Effects: effect.ChangesRights,
+			Name: "DeleteAlias", Class: Write, Effects: effect.ChangesRights, Lead: effect.ByAliases,
 			States: keystate.Always, Rate: 15, Conditions: "OfKey", Further: ofAlias,
 			Errors: []fault.Code{
 				fault.DependencyTimeoutException, fault.NotFoundException, fault.KMSInternalException, fault.KMSInvalidStateException,
@@ -70,7 +70,7 @@ func keyOperations() []*Operation {
 			Response: RespondKeyARN,
 		}, service.DisableKey),
 		define(Row{
-			Name: "EnableKey", Class: Write, Effects: effect.GrantsRights,
+			Name: "EnableKey", Class: Write, Effects: effect.GrantsRights, Lead: effect.Nowhere,
 			States: keystate.Switchable, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey",
 			Errors:   also(ofKey, fault.LimitExceededException),
 			Request:  []string{"KeyId"},
@@ -110,7 +110,7 @@ func keyOperations() []*Operation {
 			Request: []string{"KeyId", "Limit", "Marker"},
 		}, service.ListResourceTags),
 		repeatable(define(Row{
-			Name: "ReplicateKey", Class: Write, Effects: effect.Exports | effect.GrantsRights,
+			Name: "ReplicateKey", Class: Write, Effects: effect.Exports | effect.GrantsRights, Lead: effect.NotAnalyzed,
 			States: keystate.Replicable, Rate: 5, Conditions: "OfKey ReplicaRegion",
 			// The region needs this permission, not the client: its role for multi-Region keys brings changes to the replicas.
 			Further: []Permission{{Name: "SynchronizeMultiRegionKey", Resource: policy.ResourceKey, Conditions: "OfReplica"}},
@@ -131,7 +131,7 @@ func keyOperations() []*Operation {
 			Differs: "The key is deleted within seconds of the end of the waiting period, never early; AWS takes up to 24 hours.",
 		}, service.ScheduleKeyDeletion), service.ScheduleKeyDeletionAgain),
 		define(Row{
-			Name: "TagResource", Class: Write, Effects: effect.ChangesRights,
+			Name: "TagResource", Class: Write, Effects: effect.ChangesRights, Lead: effect.ByKeyTags,
 			States: keystate.NotPendingDeletion, Rate: 10, Quota: QuotaOfChanges, Conditions: "OfKey OfTags",
 			Further: []Permission{{Resource: policy.ResourceNewKey, Conditions: "OfKey OfTags"}}, // of CreateKey with tags
 			Errors: []fault.Code{
@@ -142,7 +142,7 @@ func keyOperations() []*Operation {
 			Response: RespondKeyARN,
 		}, service.TagResource),
 		define(Row{
-			Name: "UntagResource", Class: Write, Effects: effect.ChangesRights,
+			Name: "UntagResource", Class: Write, Effects: effect.ChangesRights, Lead: effect.ByKeyTags,
 			States: keystate.NotPendingDeletion, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey OfTags",
 			Errors: []fault.Code{
 				fault.KMSInternalException, fault.NotFoundException, fault.InvalidArnException, fault.KMSInvalidStateException,
@@ -153,8 +153,8 @@ func keyOperations() []*Operation {
 		}, service.UntagResource),
 		define(Row{
 			Name: "UpdateAlias", Class: Write, StateOfFirst: true,
-			Effects: effect.ChangesRights,
-			States:  keystate.NotPendingDeletion, Rate: 5, Conditions: "OfKey", Further: ofAlias,
+			Effects: effect.ChangesRights, Lead: effect.ByAliases,
+			States: keystate.NotPendingDeletion, Rate: 5, Conditions: "OfKey", Further: ofAlias,
 			Errors: []fault.Code{
 				fault.DependencyTimeoutException, fault.NotFoundException, fault.KMSInternalException, fault.LimitExceededException,
 				fault.KMSInvalidStateException,

@@ -43,7 +43,7 @@ func materialOperations() []*Operation {
 			Request: []string{"KeyId", "WrappingAlgorithm", "WrappingKeySpec"},
 		}, service.GetParametersForImport),
 		repeatable(define(Row{
-			Name: "ImportKeyMaterial", Class: Write, Effects: effect.Changes,
+			Name: "ImportKeyMaterial", Class: Write, Effects: effect.Changes, Lead: effect.NotAnalyzed,
 			States: keystate.Importable, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey ExpirationModel ValidTo",
 			Errors: also(
 				ofKey, fault.UnsupportedOperationException, fault.InvalidCiphertextException, fault.IncorrectKeyMaterialException,

@@ -56,6 +56,9 @@ type Row struct {
 	Class Class
 	// Effects says what the operation does, for all that treats a kind of operation specially.
 	Effects effect.Set
+	// Lead says how the operation can lead its caller to a key. It is needed if the operation issues a
+	// credential or grants rights. It is that of the first of several Permissions.
+	Lead effect.Lead
 	// Aliases says that the key may be named by an alias.
 	Aliases bool
 	// CrossAccount says that keys of other accounts may be used.

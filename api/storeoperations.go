@@ -19,7 +19,7 @@ func storeOperations() []*Operation {
 	}
 	return []*Operation{
 		repeatable(define(Row{
-			Name: "ConnectCustomKeyStore", Class: Write, Effects: effect.GrantsRights,
+			Name: "ConnectCustomKeyStore", Class: Write, Effects: effect.GrantsRights, Lead: effect.Nowhere,
 			States: keystate.Keyless, Rate: 5, Conditions: "CallerAccount",
 			Errors:  also(ofStore, fault.CloudHsmClusterNotActiveException, fault.CloudHsmClusterInvalidConfigurationException),
 			Request: []string{"CustomKeyStoreId"},
@@ -53,7 +53,7 @@ func storeOperations() []*Operation {
 			Request: []string{"CustomKeyStoreId"},
 		}, service.DisconnectCustomKeyStore), service.StoreChangedAgain),
 		repeatable(define(Row{
-			Name: "UpdateCustomKeyStore", Class: Write, Effects: effect.ChangesRights,
+			Name: "UpdateCustomKeyStore", Class: Write, Effects: effect.ChangesRights, Lead: effect.NotAnalyzed,
 			States: keystate.Keyless, Rate: 5, Conditions: "CallerAccount",
 			Errors: also(ofBacking, fault.CustomKeyStoreNotFoundException, fault.CloudHsmClusterNotRelatedException, fault.CustomKeyStoreInvalidStateException),
 			Request: []string{

@@ -39,6 +39,9 @@ type Operation struct {
 	Input, Output *awsjson.Shape
 	// Effects says what the operation does. Without any, it is treated as if it might do anything.
 	Effects effect.Set
+	// Lead says how the operation can lead its caller to a key. It is needed if the operation issues a
+	// credential or grants rights.
+	Lead effect.Lead
 	// Request are the members of the input that the record shows.
 	Request *awsjson.Selection
 	// Permission is what the caller needs, if it is not the service and the name of the operation.
@@ -70,6 +73,7 @@ type KMS func(ctx context.Context, operation string, in region.Input) *fault.Err
 func DefineChange[In, Out any](change func(ctx context.Context, kms KMS, in *In) (*Out, error), request ...string) *Operation {
 	op := &Operation{Input: awsjson.Compile[In](), New: func() any { return new(In) }}
 	op.Request = op.Input.MustSelect(request...)
+	op.Lead = effect.Nowhere // the calls of KMS need actions of their own, which have their leads
 	op.Change = func(ctx context.Context, kms KMS, in any) (any, error) { return change(ctx, kms, in.(*In)) }
 	return op
 }

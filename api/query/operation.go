@@ -47,6 +47,9 @@ type Row struct {
 	Write bool
 	// Effects says what the operation does. Without any, it is treated as if it might do anything.
 	Effects effect.Set
+	// Lead says how the operation can lead its caller to a key. It is needed if the operation issues a
+	// credential or grants rights.
+	Lead effect.Lead
 	// Bounded says that policies may ask for the permissions boundary that the user or role has (iam:PermissionsBoundary).
 	Bounded bool
 	// Request names the input's members in requestParameters, Response the output's in responseElements; none for null.

@@ -21,22 +21,22 @@ func API() *query.API { return table() }
 var table = sync.OnceValue(func() *query.API {
 	return query.NewAPI("sts", "2011-06-15", []*query.Operation{
 		query.Recorded(query.Define(query.Row{
-			Name: "AssumeRole", Effects: effect.ReturnsCredential,
+			Name: "AssumeRole", Effects: effect.ReturnsCredential, Lead: effect.ByRoleSession,
 			Request: []string{"RoleArn", "RoleSessionName", "PolicyArns", "Policy", "DurationSeconds", "Tags", "TransitiveTagKeys",
 				"ExternalId", "SourceIdentity"},
 		}, service.AssumeRole), shownRole, "Credentials", "AssumedRoleUser"),
 		query.Recorded(query.Define(query.Row{
-			Name: "AssumeRoleWithWebIdentity", Effects: effect.ReturnsCredential,
+			Name: "AssumeRoleWithWebIdentity", Effects: effect.ReturnsCredential, Lead: effect.ByRoleSession,
 			Request: []string{"RoleArn", "RoleSessionName", "PolicyArns", "Policy", "DurationSeconds"},
 		}, service.AssumeRoleWithWebIdentity), shownBearer, "Credentials", "SubjectFromWebIdentityToken", "AssumedRoleUser", "Provider", "Audience"),
 		query.Define(query.Row{Name: "GetAccessKeyInfo", Effects: effect.ReadsMetadata, Request: []string{"AccessKeyId"}}, service.GetAccessKeyInfo),
 		query.Define(query.Row{Name: "GetCallerIdentity", Effects: effect.ReadsMetadata}, service.GetCallerIdentity),
 		query.Recorded(query.Define(query.Row{
-			Name: "GetFederationToken", Effects: effect.ReturnsCredential,
+			Name: "GetFederationToken", Effects: effect.ReturnsCredential, Lead: effect.ByFederatedUser,
 			Request: []string{"Name", "PolicyArns", "Policy", "DurationSeconds", "Tags"},
 		}, service.GetFederationToken), shownFederated, "Credentials", "FederatedUser"),
 		query.Recorded(query.Define(query.Row{
-			Name: "GetSessionToken", Effects: effect.ReturnsCredential, Request: []string{"DurationSeconds"},
+			Name: "GetSessionToken", Effects: effect.ReturnsCredential, Lead: effect.Nowhere, Request: []string{"DurationSeconds"},
 		}, service.GetSessionToken), shownSession, "Credentials"),
 	})
 })

@@ -147,6 +147,7 @@ var heavyKMS = map[string]heavy{
 	"GetKeyAccess":                        {body: on("IncludeNoAccess", true, "Limit", 1000)},
 	"CompareKeyPolicies":                  {body: on("Policy", misspelt, "Limit", 1000)},
 	"CheckPolicy":                         {body: func(*heavyLab) string { return jsonOf(members{"Policy": misspelt, "PolicyType": "KeyPolicy"}) }},
+	"CheckKeyrings":                       {body: func(*heavyLab) string { return jsonOf(members{"Limit": 1000}) }},
 	"ListKeyInventory":                    {body: func(*heavyLab) string { return jsonOf(members{"Limit": 1000}) }},
 	"GetKeyLastUsage":                     {body: on()},
 	"GetKeyPolicy":                        {body: on()},

@@ -397,6 +397,17 @@ func (p *Policy) MayAllowOnOthers(action string) bool {
 	return p.mayAllow(action, func(r arnPattern) bool { return !strings.HasSuffix(r.source, "/${aws:username}") })
 }
 
+// MayAllowService is false if no Allow of the document has an action of a service, such as "iam".
+func (p *Policy) MayAllowService(service string) bool {
+	of := func(action string) bool {
+		vendor, _, _ := strings.Cut(action, ":")
+		return vendor == "*" || strings.EqualFold(vendor, service)
+	}
+	return slices.ContainsFunc(p.statements, func(s statement) bool {
+		return s.effect == Allow && (s.actions.not || slices.ContainsFunc(s.actions.written, of))
+	})
+}
+
 func (p *Policy) mayAllow(action string, on func(arnPattern) bool) bool {
 	var e evaluation
 	e.begin(&Request{Action: action}, nil)

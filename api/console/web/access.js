@@ -28,7 +28,9 @@ const columns = {
 };
 
 /** @type {Record<string, string>} */
-const ways = { AssumeRole: 'assuming a role', PutKeyPolicy: 'changing the key policy', CreateGrant: 'creating a grant', IAM: 'changing IAM' };
+const ways = { AssumeRole: 'assuming a role', PutKeyPolicy: 'changing the key policy', CreateGrant: 'creating a grant', IAM: 'changing IAM',
+  TagResource: 'adding a tag', UntagResource: 'removing a tag', CreateAlias: 'adding an alias', UpdateAlias: 'moving an alias', DeleteAlias: 'removing an alias',
+  ReEncryptFrom: 're-encrypting to another key' };
 
 /** @param {NonNullable<Row['Indirect']>[number]} way */
 const indirect = (way) => [`By ${ways[way.Kind] ?? way.Kind}`, (way.Via ?? []).filter((arn) => !/:key\//.test(arn)).map((arn, i) => [i ? ' → ' : ': ', principalLink(arn)]),

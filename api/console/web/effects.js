@@ -68,6 +68,7 @@ export const readsMetadata = {
     'GetKeyMetadata',
   ],
   'kms.amazonaws.com': [
+    'CheckKeyrings',
     'CheckPolicy',
     'CompareKeyPolicies',
     'DescribeCustomKeyStores',

@@ -65,7 +65,7 @@ func pages[Out any](ctx context.Context, operation string, in request, each func
 func explained(err error) error {
 	switch {
 	case awsclient.IsCode(err, "UnknownOperationException"):
-		return fmt.Errorf("the node runs a version older than 0.3.0: %w", err)
+		return fmt.Errorf("the node runs a version that is too old for this command: %w", err)
 	case awsclient.IsCode(err, "ValidationException"), awsclient.IsCode(err, "MalformedPolicyDocumentException"):
 		return exit.Usage(err)
 	}
@@ -148,7 +148,7 @@ type findings struct {
 
 var warningCodes = []string{
 	"Public", "CrossAccount", "Lockout", "CallerLockout", "UnknownAction", "UnknownConditionKey", "UnknownPrincipal", "NoEffect",
-	"SecretsOpen",
+	"SecretsOpen", "KeyringOpenToAccount", "TransitReachesKeyrings",
 }
 
 // addFlag adds --fail-on, which knows warnings and some other things. The first of these is a default too.
@@ -355,14 +355,19 @@ func checkCommand() *cobra.Command {
 	var f findings
 	var kind string
 	cmd := &cobra.Command{
-		Use: "check FILE", Short: "Check a policy for misspelled actions and statements that have no effect", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Example: "  trent access check --type Guardrail no-deletion.json",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			text, err := readPolicy(args[0])
-			if err != nil {
-				return err
+		Use: "check [FILE]", Short: "Check a policy for mistakes or, without a file, the account's keyrings and Vault clients",
+		Args:    cli.Arguments(cobra.MaximumNArgs(1)),
+		Example: "  trent access check --type Guardrail no-deletion.json\n  trent access check",
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			var out *access.CheckPolicyOutput
+			switch {
+			case len(args) == 1:
+				out, err = checkFile(cmd.Context(), args[0], kind)
+			case cmd.Flags().Changed("type"):
+				err = exit.Usage(errors.New("--type needs a FILE"))
+			default:
+				out, err = checkKeyrings(cmd.Context())
 			}
-			out, err := call[access.CheckPolicyOutput](cmd.Context(), "CheckPolicy", request{"Policy": text, "PolicyType": kind})
 			if err != nil {
 				return err
 			}
@@ -378,6 +383,23 @@ func checkCommand() *cobra.Command {
 	f.addFlag(cmd)
 	cli.FormatFlag(cmd, &as)
 	return cmd
+}
+
+func checkFile(ctx context.Context, path, kind string) (*access.CheckPolicyOutput, error) {
+	text, err := readPolicy(path)
+	if err != nil {
+		return nil, err
+	}
+	return call[access.CheckPolicyOutput](ctx, "CheckPolicy", request{"Policy": text, "PolicyType": kind})
+}
+
+func checkKeyrings(ctx context.Context) (*access.CheckPolicyOutput, error) {
+	out := &access.CheckPolicyOutput{Warnings: []access.Warning{}}
+	err := pages(ctx, "CheckKeyrings", request{}, func(page *access.CheckKeyringsOutput) access.Page {
+		out.Warnings = append(out.Warnings, page.Warnings...)
+		return page.Page
+	})
+	return out, err
 }
 
 // call calls an operation whose answer has one page.

@@ -43,10 +43,11 @@ type declared struct {
 	t       *testing.T
 	events  map[effect.Event]effect.Set
 	actions map[string]effect.Set
+	leads   map[string]effect.Lead
 }
 
 func declaredEffects(t *testing.T) *declared {
-	d := &declared{t, map[effect.Event]effect.Set{}, map[string]effect.Set{}}
+	d := &declared{t, map[effect.Event]effect.Set{}, map[string]effect.Set{}, map[string]effect.Lead{}}
 	for _, op := range slices.Concat(api.Operations(), api.Additions()) {
 		d.event(audit.EventSourceKMS, op.Name, op.Effects)
 		d.writes(op.Name, op.Effects, op.Class == api.Write)
@@ -56,11 +57,13 @@ func declaredEffects(t *testing.T) *declared {
 	}
 	for _, action := range secrets.Actions() {
 		d.action(string(action), action.Effects())
+		d.leads[string(action)] = action.Lead()
 	}
 	for _, service := range []*query.API{iam.API(), sts.API()} {
 		for name, op := range service.Operations {
 			d.event(service.Source, name, op.Effects)
 			d.action(op.Permission(), op.Effects)
+			d.leads[op.Permission()] = op.Lead
 			d.writes(name, op.Effects, op.Write)
 		}
 	}
@@ -68,7 +71,9 @@ func declaredEffects(t *testing.T) *declared {
 		for name, op := range service.Operations {
 			d.event(service.Source, name, op.Effects)
 			if !op.Unrestricted {
-				d.action(cmp.Or(op.Permission, service.Service+":"+name), op.Effects)
+				action := cmp.Or(op.Permission, service.Service+":"+name)
+				d.action(action, op.Effects)
+				d.leads[action] = cmp.Or(d.leads[action], op.Lead)
 			}
 		}
 	}
@@ -90,6 +95,9 @@ func declaredEffects(t *testing.T) *declared {
 func (d *declared) kmsActions(op *api.Operation) {
 	if op.Permissions == nil {
 		d.action("kms:"+op.Name, op.Effects)
+		d.leads["kms:"+op.Name] = op.Lead
+	} else {
+		d.leads["kms:"+op.Permissions[0]] = op.Lead
 	}
 	for _, name := range op.Permissions {
 		d.action("kms:"+name, op.Effects)
@@ -152,7 +160,13 @@ func (d *declared) goTable() string {
 	for _, action := range slices.Sorted(maps.Keys(d.actions)) {
 		fmt.Fprintf(&b, "{%q, %v},\n", action, d.actions[action])
 	}
-	b.WriteString("})\n\nvar calls = index([]row[Event]{\n")
+	b.WriteString("})\n\nvar leads = []actionLead{\n")
+	for _, action := range slices.Sorted(maps.Keys(d.leads)) {
+		if lead := d.leads[action]; lead != "" {
+			fmt.Fprintf(&b, "{%q, %s},\n", action, lead)
+		}
+	}
+	b.WriteString("}\n\nvar calls = index([]row[Event]{\n")
 	d.bySource(^effect.Set(0), func(source string, names []string) {
 		for _, name := range names {
 			fmt.Fprintf(&b, "{Event{%q, %q}, %v},\n", source, name, d.events[effect.Event{Source: source, Name: name}])

@@ -187,6 +187,17 @@ func (s *study) parties(after, only string) iter.Seq2[string, *party] {
 		if after < atRoot && wanted("root", arn.Root(s.Partition(), s.account)) && !yield(atRoot, s.ownRoot()) {
 			return
 		}
+		for place, i := range s.identities(after) {
+			if wanted(i.Name, s.IdentityARN(i)) && !yield(place, s.member(i)) {
+				return
+			}
+		}
+	}
+}
+
+// identities yields the users and roles after a place, each with its place.
+func (s *study) identities(after string) iter.Seq2[string, *fsm.Identity] {
+	return func(yield func(string, *fsm.Identity) bool) {
 		for _, part := range []struct {
 			at string
 			of fsm.IdentityType
@@ -198,7 +209,7 @@ func (s *study) parties(after, only string) iter.Seq2[string, *party] {
 				from = ""
 			}
 			for i := range s.call.State.Identities(s.account, part.of, from) {
-				if wanted(i.Name, s.IdentityARN(i)) && !yield(part.at+i.Name, s.member(i)) {
+				if !yield(part.at+i.Name, i) {
 					return
 				}
 			}

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -13,7 +14,7 @@ import (
 // Path is a way in which a principal can get access that it may not have. Its verdict is that of the
 // first step, Action on the first of Via.
 type Path struct {
-	Kind    string   `wire:"Kind"` // AssumeRole, PutKeyPolicy, CreateGrant or IAM
+	Kind    string   `wire:"Kind"` // AssumeRole, IAM, or an action on the key such as PutKeyPolicy
 	Action  string   `wire:"Action"`
 	Via     []string `wire:"Via"`
 	Verdict `wire:",inline"`
@@ -33,15 +34,20 @@ type paths struct {
 	sessions map[string][]string
 	// partial says that roles are missing.
 	partial bool
-	// direct tells, by unique ID, whether a user or role has access.
-	direct map[string]bool
+	// federated are the ARNs of the account's federated users that are named, issuers those of its
+	// identity providers, without the scheme.
+	federated, issuers []string
+	// onSecrets are those of the actions that are about secrets.
+	onSecrets []string
+	// hasDirect and getsAccess remember the answers of direct and eventually.
+	hasDirect, getsAccess map[actor]bool
 }
 
 type role struct {
 	*fsm.Identity
 	trust *policy.Policy
 	// The rest is filled in by look.
-	party *party
+	looked bool
 	// opens says that the role has access, or can give itself access.
 	opens bool
 	next  []*role // that it can assume
@@ -49,7 +55,11 @@ type role struct {
 
 // newPaths reads the trust policies of the account. Those whom they name become guests.
 func (s *study) newPaths(doc *policy.Policy) *paths {
-	f := &paths{study: s, doc: doc, trusting: map[string][]*role{}, sessions: map[string][]string{}, direct: map[string]bool{}}
+	f := &paths{
+		study: s, doc: doc, trusting: map[string][]*role{}, sessions: map[string][]string{},
+		hasDirect: map[actor]bool{}, getsAccess: map[actor]bool{},
+	}
+	f.onSecrets = slices.DeleteFunc(slices.Clone(s.actions), func(a string) bool { return !policy.OnSecrets(a) })
 	start, _ := s.call.Work.Spent()
 	for i := range s.call.State.Identities(s.account, fsm.IdentityRole, "") {
 		r := &role{Identity: i, trust: s.stored(policy.TrustPolicy, i.Trust, i.TrustPrincipals)}
@@ -67,7 +77,15 @@ func (s *study) newPaths(doc *policy.Policy) *paths {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.guests)) {
-		if ref, _ := policy.ParsePrincipal(name); ref.Type == policy.SessionPrincipal && ref.Account == s.account {
+		ref, _ := policy.ParsePrincipal(name)
+		issuer, isProvider := strings.CutPrefix(name, s.IAMARN(s.account, region.ProviderPrefix))
+		switch {
+		case isProvider:
+			f.issuers = append(f.issuers, issuer)
+		case ref.Account != s.account:
+		case ref.Type == policy.FederatedUserPrincipal:
+			f.federated = append(f.federated, name)
+		case ref.Type == policy.SessionPrincipal:
 			if i := s.FindIdentity(s.call.State, name); i != nil {
 				f.sessions[i.ID] = append(f.sessions[i.ID], name)
 			}
@@ -79,11 +97,24 @@ func (s *study) newPaths(doc *policy.Policy) *paths {
 // maxTrustSteps leaves more than half of a request's work to the principals.
 const maxTrustSteps = 7 << 20
 
-// of returns the paths of a party, and whether there may be more.
+// of returns the paths of a party, and whether there may be more. The costliest search comes last,
+// so that it takes nothing from the others.
 func (f *paths) of(p *party) (found []Path, more bool) {
-	for _, st := range f.steps(p) {
-		found = append(found, Path{st.kind, st.action, []string{st.via}, f.verdict(p, st.action, &st.Analysis)})
+	show := func(steps []step) {
+		for _, st := range steps {
+			found = append(found, Path{st.kind, st.action, []string{st.via}, f.verdict(p, st.action, &st.Analysis)})
+		}
 	}
+	steps := f.becomings(p, f.changes(p), false)
+	show(steps)
+	chains, more := f.chains(p)
+	found = append(found, chains...)
+	show(f.becomings(p, steps, true)[len(steps):])
+	return found, more || f.partial || f.spent()
+}
+
+// chains returns the chains of roles that lead a party to access, and whether it has left some out.
+func (f *paths) chains(p *party) (found []Path, more bool) {
 	// Breadth first, so that each role is reached by a shortest chain.
 	type chain struct {
 		first *role
@@ -104,7 +135,7 @@ func (f *paths) of(p *party) (found []Path, more bool) {
 			}
 		}
 	}
-	reach(chain{}, f.assumable(p))
+	reach(chain{}, f.promising(p))
 	for n := 0; len(queue) > 0 && !f.spent(); queue = queue[1:] {
 		c := queue[0]
 		if f.look(c.last); c.last.opens && !f.spent() {
@@ -117,49 +148,52 @@ func (f *paths) of(p *party) (found []Path, more bool) {
 		}
 		reach(c, c.last.next)
 	}
-	return found, f.partial || f.spent()
+	return found, false
 }
 
 func (f *paths) look(r *role) {
-	if r.party != nil {
+	if r.looked {
 		return
 	}
-	as := func(p *party) {
-		r.opens = f.hasAccess(p, f.doc, f.actions...) || len(f.steps(p)) > 0
-		r.next = append(r.next, f.assumable(p)...)
-	}
-	r.party = f.member(r.Identity)
-	as(r.party)
-	// Who assumes a role chooses the session's name, and so gets what is given to that session.
-	for _, name := range f.sessions[r.ID] {
-		if r.opens || f.spent() {
+	for p := range f.partiesOf(actor{id: r.ID}) {
+		r.opens = f.hasAccess(p, f.doc, f.actions...) || len(f.changes(p)) > 0 ||
+			len(f.becomings(p, nil, false)) > 0 || len(f.becomings(p, nil, true)) > 0
+		r.next = append(r.next, f.promising(p)...)
+		if r.opens {
 			break
 		}
-		as(f.guest(name, r.ID))
 	}
+	r.looked = true
 }
 
-// assumable returns the roles that a party may be able to assume.
-func (f *paths) assumable(p *party) (roles []*role) {
-	candidates := f.roles
-	if p.External || !f.ownPoliciesMay(p, "sts:AssumeRole") {
-		candidates = slices.Clone(f.trusting[anyone])
-		for _, name := range p.names {
-			// A trust policy that names the account leaves the decision to IAM policies.
-			if p.External || !strings.HasSuffix(name, ":root") {
-				candidates = append(candidates, f.trusting[name]...)
+// promising returns the roles that a party may be able to assume, but those known to lead nowhere.
+func (f *paths) promising(p *party) []*role {
+	return slices.Collect(f.assumable(p, func(r *role) bool { return r.looked && !r.opens && len(r.next) == 0 }))
+}
+
+// assumable yields the roles that a party may be able to assume. skip, unless nil, spares
+// questions.
+func (f *paths) assumable(p *party, skip func(*role) bool) iter.Seq[*role] {
+	return func(yield func(*role) bool) {
+		candidates := f.roles
+		if p.External || !f.ownPoliciesMay(p, "sts:AssumeRole") {
+			candidates = slices.Clone(f.trusting[anyone])
+			for _, name := range p.names {
+				// A trust policy that names the account leaves the decision to IAM policies.
+				if p.External || !strings.HasSuffix(name, ":root") {
+					candidates = append(candidates, f.trusting[name]...)
+				}
+			}
+		}
+		for _, r := range candidates {
+			if skip != nil && skip(r) {
+				continue
+			}
+			if _, x := f.assume(p, r); f.spent() || x.Answer != policy.No && !yield(r) {
+				return
 			}
 		}
 	}
-	for _, r := range candidates {
-		if r.party != nil && !r.opens && len(r.next) == 0 && r.party != p {
-			continue // it is known to lead nowhere
-		}
-		if _, x := f.assume(p, r); x.Answer != policy.No && !f.spent() {
-			roles = append(roles, r)
-		}
-	}
-	return roles
 }
 
 func (f *paths) assume(p *party, r *role) (action string, x policy.Analysis) {
@@ -178,30 +212,31 @@ type step struct {
 	kind, action, via string
 }
 
-// steps returns the actions by which a party can give itself access, each on the first resource found.
-func (f *paths) steps(p *party) (found []step) {
-	for _, kind := range []string{"PutKeyPolicy", "CreateGrant"} {
-		if action := "kms:" + kind; f.possible(p, action) {
-			if x := f.onKey(p, action, f.doc); x.Answer != policy.No {
-				found = append(found, step{x, kind, action, f.keyARN})
-			}
-		}
-	}
-	if p.External || p.Type == FederatedUser {
-		return found
-	}
-	for _, e := range escalations {
-		if !f.ownPoliciesMay(p, e.action) || e.ofPolicies && !f.couldGain(p) {
+// changes returns the actions by which a party can give itself access, each on the first resource
+// found.
+func (f *paths) changes(p *party) (found []step) {
+	for _, l := range followedLeads() {
+		if l.onKey == nil || !f.possible(p, l.action) {
 			continue
 		}
-		for t := range e.targets(f, p) {
-			q := f.ask(p, e.action, t, nil)
-			x := f.analyze(q, q.open)
+		if x := f.onKey(p, l.action, f.doc); x.Answer != policy.No && l.onKey(f, p) {
+			found = append(found, step{x, permissionOf(l.action), l.action, f.keyARN})
+		}
+	}
+	if !f.mayUseIAM(p) {
+		return found
+	}
+	for _, l := range followedLeads() {
+		if l.changes == nil || !f.ownPoliciesMay(p, l.action) {
+			continue
+		}
+		for t := range l.changes(f, p) {
+			x := f.onIAM(p, l.action, t)
 			if f.spent() {
 				return found
 			}
-			if x.Answer != policy.No && (e.ofPolicies || f.opensKey(t.Identity)) {
-				found = append(found, step{x, "IAM", e.action, t.ARN})
+			if x.Answer != policy.No {
+				found = append(found, step{x, "IAM", l.action, t.ARN})
 				break
 			}
 		}
@@ -209,119 +244,20 @@ func (f *paths) steps(p *party) (found []step) {
 	return found
 }
 
-// couldGain reports whether other IAM policies could give a party an action that it lacks.
-func (f *paths) couldGain(p *party) bool {
-	return slices.ContainsFunc(f.actions, func(action string) bool {
-		q := f.ask(p, action, f.keyTarget(), f.doc)
-		q.Identity, q.Boundary = everything(), nil
-		best := f.analyze(q, q.open)
-		if best.Answer == policy.No {
-			return false
-		}
-		now := f.onKey(p, action, f.doc)
-		return !best.Within(&now)
+// mayUseIAM is false for the many parties whose policies allow no action of IAM or STS in the
+// account.
+func (f *paths) mayUseIAM(p *party) bool {
+	if p.External || p.Type == FederatedUser {
+		return false
+	}
+	return p.Type == Root || slices.ContainsFunc(p.subject.Identity, func(doc *policy.Policy) bool {
+		f.call.Work.Spend(costLookup * (1 + doc.Len()))
+		return doc.MayAllowService("iam") || doc.MayAllowService("sts")
 	})
 }
 
-// opensKey reports whether a user or role has access.
-func (f *paths) opensKey(i *fsm.Identity) bool {
-	has, known := f.direct[i.ID]
-	if !known {
-		has = f.hasAccess(f.member(i), f.doc, f.actions...)
-		f.direct[i.ID] = has
-	}
-	return has
-}
-
-type targets func(*paths, *party) func(func(region.Target) bool)
-
-// escalations are the IAM actions that change a principal's own policies, or let it act as another.
-var escalations = []struct {
-	action     string
-	ofPolicies bool
-	targets    targets
-}{
-	{"iam:PutUserPolicy", true, own(fsm.IdentityUser)},
-	{"iam:AttachUserPolicy", true, own(fsm.IdentityUser)},
-	{"iam:DeleteUserPolicy", true, limited(own(fsm.IdentityUser))},
-	{"iam:DetachUserPolicy", true, limited(own(fsm.IdentityUser))},
-	{"iam:PutUserPermissionsBoundary", true, limited(own(fsm.IdentityUser))},
-	{"iam:DeleteUserPermissionsBoundary", true, limited(own(fsm.IdentityUser))},
-	{"iam:PutGroupPolicy", true, own(fsm.IdentityGroup)},
-	{"iam:AttachGroupPolicy", true, own(fsm.IdentityGroup)},
-	{"iam:DeleteGroupPolicy", true, limited(own(fsm.IdentityGroup))},
-	{"iam:DetachGroupPolicy", true, limited(own(fsm.IdentityGroup))},
-	{"iam:RemoveUserFromGroup", true, limited(own(fsm.IdentityGroup))},
-	{"iam:AddUserToGroup", true, others(fsm.IdentityGroup)},
-	{"iam:PutRolePolicy", true, own(fsm.IdentityRole)},
-	{"iam:AttachRolePolicy", true, own(fsm.IdentityRole)},
-	{"iam:DeleteRolePolicy", true, limited(own(fsm.IdentityRole))},
-	{"iam:DetachRolePolicy", true, limited(own(fsm.IdentityRole))},
-	{"iam:PutRolePermissionsBoundary", true, limited(own(fsm.IdentityRole))},
-	{"iam:DeleteRolePermissionsBoundary", true, limited(own(fsm.IdentityRole))},
-	{"iam:CreatePolicyVersion", true, ownPolicies},
-	{"iam:SetDefaultPolicyVersion", true, ownPolicies},
-	{"iam:CreateAccessKey", false, others(fsm.IdentityUser)},
-	{"iam:UpdateAssumeRolePolicy", false, others(fsm.IdentityRole)},
-}
-
-// own are the party's user, role or groups.
-func own(of fsm.IdentityType) targets {
-	return func(f *paths, p *party) func(func(region.Target) bool) {
-		return func(yield func(region.Target) bool) {
-			d := p.call.Caller.Standing
-			if d == nil {
-				return
-			}
-			for _, i := range append([]*fsm.Identity{d.Identity}, d.Groups...) {
-				if i.Type == of && !yield(f.identityTarget(i)) {
-					return
-				}
-			}
-		}
-	}
-}
-
-// limited leaves the targets to parties whose policies would allow something if a limit were removed.
-func limited(all targets) targets {
-	return func(f *paths, p *party) func(func(region.Target) bool) {
-		if !slices.ContainsFunc(f.actions, func(action string) bool { return f.possible(p, action) }) {
-			return func(func(region.Target) bool) {}
-		}
-		return all(f, p)
-	}
-}
-
-func ownPolicies(f *paths, p *party) func(func(region.Target) bool) {
-	return func(yield func(region.Target) bool) {
-		d := p.call.Caller.Standing
-		if d == nil {
-			return
-		}
-		all := d.Policies
-		if d.Boundary != nil {
-			all = append(slices.Clip(all), *d.Boundary)
-		}
-		for _, doc := range all {
-			if doc.Row != nil && !yield(region.Target{Policy: doc.Row, Account: f.account, ARN: doc.Name}) {
-				return
-			}
-		}
-	}
-}
-
-// others are the identities of a type except the party's own. Only users join groups.
-func others(of fsm.IdentityType) targets {
-	return func(f *paths, p *party) func(func(region.Target) bool) {
-		return func(yield func(region.Target) bool) {
-			if of == fsm.IdentityGroup && p.Type != User {
-				return
-			}
-			for i := range f.call.State.Identities(f.account, of, "") {
-				if i.ID != p.subject.Principal.IdentityID && !yield(f.identityTarget(i)) {
-					return
-				}
-			}
-		}
-	}
+// onIAM analyzes an action on a resource that has no policy of its own.
+func (f *paths) onIAM(p *party, action string, t region.Target) policy.Analysis {
+	q := f.ask(p, action, t, nil)
+	return f.analyze(q, q.open)
 }

@@ -38,8 +38,9 @@ type study struct {
 }
 
 type allowance struct {
-	doc    *policy.Policy
-	action string
+	doc      *policy.Policy
+	action   string
+	onOthers bool
 }
 
 // Costs in steps.
@@ -289,13 +290,22 @@ func (s *study) onKey(p *party, action string, doc *policy.Policy) policy.Analys
 
 // ownPoliciesMay reports whether the party's own side may allow an action at all.
 func (s *study) ownPoliciesMay(p *party, action string) bool {
+	return s.anyPolicy(p, allowance{action: action})
+}
+
+// ownPoliciesMayOnOthers leaves out what users may do to themselves. Many manage their own
+// credentials, which gives them nothing.
+func (s *study) ownPoliciesMayOnOthers(p *party, action string) bool {
+	return s.anyPolicy(p, allowance{action: action, onOthers: true})
+}
+
+func (s *study) anyPolicy(p *party, a allowance) bool {
 	return p.Type == Root || slices.ContainsFunc(p.subject.Identity, func(doc *policy.Policy) bool {
-		may, ok := s.mayAllow[allowance{doc, action}]
+		a.doc = doc
+		may, ok := s.mayAllow[a]
 		if s.call.Work.Spend(costLookup); !ok && s.call.Work.Spend(costRow+costLookup*doc.Len()) {
-			if may = doc.MayAllow(action); action == "iam:CreateAccessKey" {
-				may = doc.MayAllowOnOthers(action) // many users manage their own, which gives them nothing
-			}
-			s.mayAllow[allowance{doc, action}] = may
+			may = doc.MayAllow(a.action) && (!a.onOthers || doc.MayAllowOnOthers(a.action))
+			s.mayAllow[a] = may
 		}
 		return may
 	})

@@ -69,9 +69,6 @@ var assumptions = []string{
 	"The key's state and the principal's credentials are not considered.",
 }
 
-const pathsAssumption = "Indirect access covers chains of this account's roles and single IAM actions, not changed tags or aliases, " +
-	"new identities, federation tokens or what operators can do."
-
 // GetKeyAccess tells for each principal and action whether it is allowed on a key.
 func GetKeyAccess(svc *region.Service, _ context.Context, c *region.Call, in *GetKeyAccessInput) (out *GetKeyAccessOutput, err error) {
 	s := newStudy(svc, c)
@@ -80,7 +77,7 @@ func GetKeyAccess(svc *region.Service, _ context.Context, c *region.Call, in *Ge
 		return nil, err
 	}
 	doc := s.keyPolicy()
-	out = &GetKeyAccessOutput{KeyARN: s.keyARN, Actions: s.actions, Assumptions: append(slices.Clip(assumptions), pathsAssumption)}
+	out = &GetKeyAccessOutput{KeyARN: s.keyARN, Actions: s.actions, Assumptions: slices.Concat(assumptions, pathsAssumptions())}
 	if !in.Marker.Set {
 		out.Warnings = s.warnings(doc)
 	}

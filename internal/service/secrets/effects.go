@@ -17,3 +17,11 @@ var effects = map[Action]effect.Set{
 
 // Effects returns what the action allows at most.
 func (a Action) Effects() effect.Set { return effects[a] }
+
+// Lead says how the action can lead to a value that its holder may not read yet.
+func (a Action) Lead() effect.Lead {
+	if a == UpdateSecret {
+		return effect.Nowhere // whatever the state and attributes, a value needs an action of its own
+	}
+	return ""
+}
