@@ -24,14 +24,19 @@ func TestSecretsEndWithTheRequest(t *testing.T) {
 		return all[len(all)-1]
 	}
 	session := func() *region.SessionCredentials { return &region.SessionCredentials{SecretAccessKey: secret()} }
-	for _, out := range []any{
-		&iam.CreateAccessKeyOutput{AccessKey: &iam.AccessKey{SecretAccessKey: secret()}},
-		&iam.AssumeRoleOutput{Credentials: session()},
-		&iam.AssumeRoleWithWebIdentityOutput{Credentials: session()},
-		&iam.GetFederationTokenOutput{Credentials: session()},
-		&iam.SessionTokenOutput{Credentials: session()},
-	} {
-		new(queryExchange).Wipe(out)
+	outputs := map[string]any{
+		"CreateAccessKey":           &iam.CreateAccessKeyOutput{AccessKey: &iam.AccessKey{SecretAccessKey: secret()}},
+		"AssumeRole":                &iam.AssumeRoleOutput{Credentials: session()},
+		"AssumeRoleWithWebIdentity": &iam.AssumeRoleWithWebIdentityOutput{Credentials: session()},
+		"GetFederationToken":        &iam.GetFederationTokenOutput{Credentials: session()},
+		"GetSessionToken":           &iam.SessionTokenOutput{Credentials: session()},
+
+		"CreateServiceSpecificCredential": &iam.CreateTokenOutput{Token: &iam.NewToken{Secret: secret(), Password: secret()}},
+	}
+	for _, service := range NewServer(Config{}).queryAPIs {
+		for name, op := range service.Operations {
+			(&queryExchange{op: op}).Wipe(outputs[name])
+		}
 	}
 	(&queryExchange{op: sts.API().Operations["AssumeRoleWithWebIdentity"], in: &iam.AssumeRoleWithWebIdentityInput{WebIdentityToken: secret()}}).Wipe(nil)
 	s := NewServer(Config{})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/api/sigv4"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/authn"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
@@ -78,8 +79,13 @@ func onlyKMS(caller *region.Caller, service, operation string) error {
 }
 
 // remembered reports whether a change has taken effect before, at an earlier attempt of the same call.
-func (x *exchange) remembered(c *region.Call) bool {
+// A new credential is not kept, so each attempt to get one is a change of its own.
+func (x *exchange) remembered(c *region.Call, effects effect.Set) bool {
 	x.identify(c)
+	if effects.May(effect.ReturnsCredential) {
+		_, _ = rand.Read(c.CommandID[:]) // never fails
+		return false
+	}
 	first, ok := c.State.Repeat(c.CommandID, c.Attempt, c.Signature)
 	if !ok {
 		return false

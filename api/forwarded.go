@@ -17,10 +17,10 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
-	"github.com/trentkms/trent/region/iam"
 )
 
 // Requests that change identities, in a region that is not their home. The node that received one authenticates it on its own region's state
@@ -223,8 +223,7 @@ type followerExchange struct {
 
 // Encode implements pipeline.Protocol.
 func (x *followerExchange) Encode(r *pipeline.Request, buf []byte) []byte {
-	_, credentials := r.Output.(*iam.CreateAccessKeyOutput)
-	x.secret = credentials && r.Outcome.Err == nil
+	x.secret = r.Outcome.Err == nil && x.op.Effects.May(effect.ReturnsCredential|effect.ReleasesPlaintext)
 	return x.queryExchange.Encode(r, buf)
 }
 

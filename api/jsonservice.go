@@ -12,6 +12,7 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/api/throttle"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
@@ -112,6 +113,12 @@ func (x *jsonExchange) Throttle(ctx context.Context, r *pipeline.Request, stage 
 
 // Resolve implements pipeline.Operation.
 func (x *jsonExchange) Resolve(_ context.Context, r *pipeline.Request) error {
+	// A transient row is judged elsewhere: a console session refuses to begin another, and each step
+	// of a composed operation is a call of its own.
+	outlasts := x.op.Effects.May(effect.IssuesCredential) && !x.op.Effects.Has(effect.Transient)
+	if s := r.Call.Caller.Session; outlasts && s != nil && s.Console != "" {
+		return fault.Denied(noConsoleCredentials)
+	}
 	if !x.op.Unrestricted {
 		r.Call.Targets = append(r.Call.Targets, region.Target{Permission: cmp.Or(x.op.Permission, r.Label), ARN: "*"})
 	}
@@ -140,7 +147,10 @@ func (x *jsonExchange) Perform(ctx context.Context, r *pipeline.Request) (any, e
 
 // Describe implements pipeline.Operation.
 func (x *jsonExchange) Describe(_ *pipeline.Request, record *audit.Record, out any) {
-	record.EventSource, record.ReadOnly = x.api.Source, x.op.Change == nil
+	record.EventSource, record.ReadOnly = x.api.Source, x.op.Effects.ReadOnly()
+	if x.op.Effects == 0 { // a row from before effects were declared
+		record.ReadOnly = x.op.Change == nil
+	}
 	if x.invalid == nil {
 		record.RequestParameters = x.op.Request.Append(nil, x.in)
 	}

@@ -140,7 +140,7 @@ func (k *kmsCall) Resolve(ctx context.Context, r *pipeline.Request) (err error) 
 		return k.invalid
 	}
 	c.DryRun = op.isDryRun(k.in)
-	if op.Class == Write && !c.DryRun && k.signed != nil && k.signed.remembered(c) {
+	if op.Class == Write && !c.DryRun && k.signed != nil && k.signed.remembered(c, op.Effects) {
 		return r.Answered(op.again(service, ctx, c, k.in))
 	}
 	if in, ok := k.in.(region.Checker); ok {

@@ -14,6 +14,7 @@ import (
 	"github.com/trentkms/trent/api/query"
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/authn"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
@@ -161,7 +162,7 @@ func (x *queryExchange) Resolve(ctx context.Context, r *pipeline.Request) error 
 	if home := c.State.Home(); home != nil && x.op.Write {
 		return x.forward(ctx, r, home)
 	}
-	if x.op.Write && x.remembered(c) {
+	if x.op.Write && x.remembered(c, x.op.Effects) {
 		return r.Answered(x.op.Again(ctx, x.srv.service, c, x.in))
 	}
 	if in, ok := x.in.(region.Checker); ok {
@@ -172,6 +173,11 @@ func (x *queryExchange) Resolve(ctx context.Context, r *pipeline.Request) error 
 	return x.op.Resolve(x.srv.service, c, x.in)
 }
 
+// noConsoleCredentials is the refusal of a credential that would outlast the revocation of the
+// session.
+const noConsoleCredentials = "A console session cannot create credentials. " +
+	"Sign in again, and do it before you reload the page."
+
 // admitSession refuses what temporary credentials may not do, whatever their policies say.
 func (x *queryExchange) admitSession(c *region.Call) error {
 	switch s := c.Caller.Session; {
@@ -181,10 +187,8 @@ func (x *queryExchange) admitSession(c *region.Call) error {
 			// Credentials of GetSessionToken without a second factor are not for IAM.
 			return authn.Fault(sigv4.UnrecognizedClient())
 		}
-	case x.op.Name == "CreateAccessKey", x.op.Name == "UploadSigningCertificate", x.op.Name == "CreateServiceSpecificCredential",
-		x.op.Name == "AssumeRole":
-		// These credentials would outlast the session's revocation.
-		return iamfault.AccessDenied("A console session cannot create credentials. Sign in again, and do it before you reload the page.")
+	case x.op.Effects.May(effect.IssuesCredential):
+		return iamfault.AccessDenied(noConsoleCredentials)
 	case x.op.Write && c.State.Home() != nil:
 		// The home cannot know whether the session was revoked.
 		return iamfault.AccessDenied("A console session cannot change identities that another region manages. Sign in again, and do it before you reload the page.")
@@ -225,19 +229,8 @@ func (x *queryExchange) Wipe(out any) {
 		x.op.Wipe(x.in)
 		x.in = nil
 	}
-	switch o := out.(type) {
-	case *iam.CreateAccessKeyOutput:
-		o.AccessKey.SecretAccessKey.Wipe()
-	case *iam.CreateTokenOutput:
-		o.Token.Secret.Wipe()
-	case *iam.AssumeRoleOutput:
-		o.Credentials.SecretAccessKey.Wipe()
-	case *iam.AssumeRoleWithWebIdentityOutput:
-		o.Credentials.SecretAccessKey.Wipe()
-	case *iam.GetFederationTokenOutput:
-		o.Credentials.SecretAccessKey.Wipe()
-	case *iam.SessionTokenOutput:
-		o.Credentials.SecretAccessKey.Wipe()
+	if out != nil && x.op.Effects.May(effect.ReturnsCredential|effect.ReleasesPlaintext) {
+		x.op.WipeOutput(out)
 	}
 }
 

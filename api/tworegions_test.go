@@ -23,8 +23,10 @@ import (
 	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
+	regioniam "github.com/trentkms/trent/region/iam"
 )
 
 // regionLine connects a lab with another region, which is a function. It keeps the last message and its reply.
@@ -171,11 +173,13 @@ func TestForwardingToTheHome(t *testing.T) {
 	call("CreateUser&UserName=u", "answer 200.*UserName=u", "total OK iam:CreateUser 1", "!record")
 	call("CreateUser&UserName=u", "answer 409", "total EntityAlreadyExists iam:CreateUser 1", "!record")
 	call("GetUser&UserName=u", "answer 404", "record") // reads stay here
-	call("CreateAccessKey&UserName=u", "answer 200.*SecretAccessKey=")
-	sealed := string(line.reply)
-	if strings.Contains(sealed, `"body"`) {
-		t.Error("a secret has crossed unsealed")
+	for name := range credentialForms(effect.ReturnsCredential) {
+		call(name+"&UserName=u&ServiceName="+regioniam.TokenService, "answer 200.*(SecretAccessKey|Secret)=")
+		if strings.Contains(string(line.reply), `"body"`) {
+			t.Errorf("the answer of %s has crossed unsealed", name)
+		}
 	}
+	sealed := string(line.reply)
 	via = endpointFor(t, "iam:CreateUser", "arn:aws:iam::"+owner+":user/in")
 	call("CreateUser&UserName=in", "answer 200")
 	call("CreateUser&UserName=out", "answer 403", "WARN.*endpoint policy.*user/out", "!record")

@@ -112,7 +112,8 @@ func Repeatable[In, Out any, P inputOf[In]](r Row, do, again Perform[In, Out]) *
 	return op
 }
 
-// Unrepeated is for changes whose repeat cannot be answered, because the answer has a secret. The state does not remember them.
+// Unrepeated is for changes whose repeat cannot be answered, because the answer has a secret.
+// Define applies it to a row that declares that it returns a credential.
 func Unrepeated(op *Operation) *Operation {
 	op.again = func(context.Context, *region.Service, *region.Call, region.Input) (any, error) {
 		return nil, errors.New("query: an operation with a secret was remembered")
@@ -177,6 +178,9 @@ func (op *Operation) AppendJSON(b []byte, requestID string, out any) []byte {
 
 // Wipe overwrites the secrets of an input.
 func (op *Operation) Wipe(in region.Input) { op.input.Wipe(in) }
+
+// WipeOutput overwrites the secrets of an output.
+func (op *Operation) WipeOutput(out any) { op.answer().Wipe(out) }
 
 // Resolve finds what a request is about and which permissions it needs.
 func (op *Operation) Resolve(s *region.Service, c *region.Call, in region.Input) error {

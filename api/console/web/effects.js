@@ -4,6 +4,7 @@
  * The events that only read metadata, by their source.
  * @type {Record<string, string[]>}
  */
+// prettier-ignore
 export const readsMetadata = {
   'cloudtrail.amazonaws.com': [
     'LookupEvents',

@@ -3,6 +3,7 @@
 import { ServiceError, audit, current, isOperator, operator } from './client.js';
 import { fill, h, own } from './dom.js';
 import { csv, download } from './download.js';
+import { readsMetadata } from './effects.js';
 import { clock, dayName, number } from './format.js';
 import { aliasOf, keyLink, principalLink } from './names.js';
 import { badge, button, later, say, show } from './ui.js';
@@ -47,10 +48,10 @@ async function ofRegion(f, cursor) {
 }
 
 /**
- * Whether a call only looked at something, as the pages of this console do all the time.
+ * Whether a call only looked at metadata, as the pages of this console do all the time. An unknown event did more.
  * @param {any} r
  */
-const looked = (r) => /^(NotFoundException|NoSuchEntity\w*)?$/.test(r.errorCode ?? '') && /^(Check|Compare|Describe|Explain|Get|List|Lookup|Search|Simulate)/.test(r.eventName) && !/^Get(SecretValue|\w+Token)$/.test(r.eventName);
+const looked = (r) => /^(NotFoundException|NoSuchEntity\w*)?$/.test(r.errorCode ?? '') && Boolean(readsMetadata[r.eventSource]?.includes(r.eventName));
 
 /**
  * Returns a function that reads the next page. An operator who may not search the account searches the region.

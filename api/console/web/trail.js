@@ -71,7 +71,7 @@ function form(filter) {
     field('From', h('input', { type: 'datetime-local', name: 'from', value: local(filter.from) })),
     field('To', h('input', { type: 'datetime-local', name: 'to', value: local(filter.to) }))),
   h('div', { class: 'actions' }, h('button', { type: 'submit', class: 'primary' }, 'Search'), Object.keys(filter).length > 0 && h('a', { class: 'button', href: '#/trail' }, 'Clear'),
-    tick('reads', 'Include Describe, Get and List calls', Boolean(filter.reads)), scope));
+    tick('reads', 'Include calls that only read metadata', Boolean(filter.reads)), scope));
   return element;
 }
 

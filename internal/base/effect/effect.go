@@ -1,8 +1,8 @@
-// Package effect says what operations do. Every row of every table declares a Set, and whatever treats
-// a kind of operation specially asks the Set and keeps no list of names.
+// Package effect says what operations do. Every row of every table declares a Set, and whatever
+// treats a kind of operation specially asks the Set and keeps no list of names.
 //
-// Code that has the row reads the row. Code that has only an action or an audit record asks OfAction or
-// OfEvent, whose tables are generated from the rows.
+// Code that has the row reads the row. Code that has only an action or an audit record asks
+// OfAction or OfEvent, whose tables are generated from the rows.
 package effect
 
 import "strings"

@@ -6,8 +6,8 @@ const (
 	trent = "trent.amazonaws.com"
 )
 
-// ownEvents are the events that the region records by itself, and that therefore have no other row. An
-// event stays here when the product no longer records it: old logs still have it.
+// ownEvents are the events that the region records by itself, and that therefore have no other row.
+// An event stays here when the product no longer records it: old logs still have it.
 var ownEvents = map[Event]Set{
 	// The region's own work.
 	{kms, "DeleteExpiredKeyMaterial"}:  Destroys,

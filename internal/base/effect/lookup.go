@@ -11,7 +11,8 @@ import (
 // Event is a kind of audit record.
 type Event struct{ Source, Name string }
 
-// row is a line of a generated table. In a map literal, gofmt would move all values for one long key.
+// row is a line of a generated table. In a map literal, gofmt would move all values for one long
+// key.
 type row[Key comparable] struct {
 	key     Key
 	effects Set
@@ -25,8 +26,8 @@ func index[Key comparable](rows []row[Key]) map[Key]Set {
 	return all
 }
 
-// OfEvent returns the effects of an audit record's event, whichever release wrote the record. They are 0
-// for an event that this release does not know.
+// OfEvent returns the effects of an audit record's event, whichever release wrote the record. They
+// are 0 for an event that this release does not know.
 func OfEvent(source, name string) Set {
 	e := Event{source, name}
 	return calls[e] | ownEvents[e]
@@ -41,11 +42,12 @@ func Events() []Event {
 	return slices.Compact(all)
 }
 
-// OfAction returns the effects of the operations that an action allows, 0 if no row has the action. An
-// action without a service is one of KMS.
+// OfAction returns the effects of the operations that an action allows, 0 if no row has the action.
+// An action without a service is one of KMS.
 func OfAction(action string) Set {
 	if !strings.Contains(action, ":") {
-		return actions["kms:"+action]
+		var room [64]byte // every request asks, and a long concatenation would allocate
+		return actions[string(append(append(room[:0], "kms:"...), action...))]
 	}
 	return actions[action]
 }

@@ -103,7 +103,7 @@ func auditSearchCommand() *cobra.Command {
 			if end, err := audit.End(args[0]); err != nil || end == (audit.Position{}) {
 				return errors.Join(err, node.NoLogError(args[0]))
 			}
-			names := auditsearch.Resolver{Events: node.EventNames(), Find: auditsearch.InDirectory(args[0]), Pages: math.MaxInt}
+			names := auditsearch.Resolver{Find: auditsearch.InDirectory(args[0]), Pages: math.MaxInt}
 			resolved, err := names.Resolve(cmd.Context(), f)
 			if err != nil {
 				return err

@@ -24,9 +24,8 @@ const (
 
 // Region is what the operations read from all nodes.
 type Region struct {
-	Events []string // see Resolver
-	Find   func(context.Context, audit.Filter) (Page, error)
-	Usage  func(context.Context, usage.Query) *usage.Report
+	Find  func(context.Context, audit.Filter) (Page, error)
+	Usage func(context.Context, usage.Query) *usage.Report
 }
 
 // APIs returns the tables. They are two, since a search costs more and has a lower rate.
@@ -50,7 +49,7 @@ func (g *Region) resolve(ctx context.Context, c *region.Call, f audit.Filter) (a
 	if f.AccountID = c.Caller.Account; f.AccountID == "" { // which would select all
 		return f, &jsonapi.Error{Name: "AccessDeniedException", Message: "The caller belongs to no account."}
 	}
-	r := Resolver{State: c.State, Events: g.Events, Find: g.Find, Pages: accountPages}
+	r := Resolver{State: c.State, Find: g.Find, Pages: accountPages}
 	f, err := r.Resolve(ctx, f)
 	return f, refusal(err)
 }

@@ -13,9 +13,11 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/base/errkind"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/fault"
@@ -49,9 +51,7 @@ func InDirectory(dir string) func(context.Context, audit.Filter) (Page, error) {
 type Resolver struct {
 	// State is nil if there is only a log.
 	State *fsm.State
-	// Events are the names of the operations that are served.
-	Events []string
-	Find   func(context.Context, audit.Filter) (Page, error)
+	Find  func(context.Context, audit.Filter) (Page, error)
 	// Pages is how often Find may still be called. A value that could not be checked within that, or
 	// because a node is silent, is searched for as it is.
 	Pages int
@@ -179,8 +179,10 @@ const (
 
 func (r *Resolver) event(ctx context.Context, name string) (string, error) {
 	bare := name[strings.IndexByte(name, ':')+1:] // as in a policy: kms:Decrypt
-	if i := slices.IndexFunc(r.Events, func(e string) bool { return strings.EqualFold(e, bare) }); i >= 0 {
-		return r.Events[i], nil
+	for _, e := range knownEvents() {
+		if strings.EqualFold(e.Name, bare) {
+			return e.Name, nil
+		}
 	}
 	return r.first(ctx, "an event", name, audit.Filter{EventName: bare, AnyCase: true}, func(rec *record) string { return rec.EventName })
 }
@@ -207,16 +209,18 @@ func (r *Resolver) unlessFuture(value string) func(string, error) (string, error
 
 func isNotFound(err error) bool { return errkind.Status(err) == int(errkind.NotFound) }
 
-// sources are the event sources that are known before a record has them.
-var sources = []string{"kms", "iam", "sts", "cloudtrail", "trent", "kms-xks-proxy"}
+// knownEvents have the names and sources that a search accepts even if no record has them.
+var knownEvents = sync.OnceValue(effect.Events)
 
 func (r *Resolver) source(ctx context.Context, name string) (string, error) {
-	const domain = ".amazonaws.com"
-	if name = strings.ToLower(name); !strings.Contains(name, ".") {
-		name += domain
+	name = strings.ToLower(name)
+	for _, e := range knownEvents() {
+		if service, _, _ := strings.Cut(e.Source, "."); name == service || name == e.Source {
+			return e.Source, nil
+		}
 	}
-	if slices.Contains(sources, strings.TrimSuffix(name, domain)) {
-		return name, nil
+	if !strings.Contains(name, ".") {
+		name += ".amazonaws.com"
 	}
 	return r.unlessFuture(name)(r.exact(ctx, "an event source", name, audit.Filter{EventSource: name}))
 }

@@ -91,7 +91,7 @@ func (g *Region) getUsage(ctx context.Context, c *region.Call, in *GetUsageInput
 		return nil, &jsonapi.Error{Name: "NotFoundException", Message: "The usage of a key is kept in its own account and Region."}
 	}
 	q.Account, q.Key = f.AccountID, KeyID(f.Key)
-	names := Resolver{Events: g.Events, Find: g.Find, Pages: accountPages, account: q.Account}
+	names := Resolver{Find: g.Find, Pages: accountPages, account: q.Account}
 	for _, name := range in.Operations {
 		if name, err = names.event(ctx, name); err != nil {
 			return nil, refusal(err)

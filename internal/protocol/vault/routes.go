@@ -56,7 +56,8 @@ func routeOf(r *http.Request) route {
 	return found
 }
 
-// Events returns the events that the routes record, with their effects: 0 where two routes disagree.
+// Events returns the events that the routes record, with their effects: 0 where two routes
+// disagree.
 func Events() map[effect.Event]effect.Set {
 	all := map[effect.Event]effect.Set{
 		{Source: loginSource, Name: loginEvent}:    loginEffects,

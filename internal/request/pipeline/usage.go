@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
-	"github.com/trentkms/trent/region/policy"
 )
 
 // KeyUser is an operation that uses a key without naming it as a target, for a caller who belongs to
@@ -71,17 +71,7 @@ func (r *Request) usedKeys(ids []string, account string) []string {
 }
 
 // cryptographic goes by the permission, which is the same in every protocol.
-func cryptographic(permission string) bool {
-	switch permission {
-	case "Decrypt", "Encrypt", "ReEncryptFrom", "ReEncryptTo", "Sign", "Verify", "GenerateMac", "VerifyMac",
-		"DeriveSharedSecret", "Encapsulate", "Decapsulate":
-		return true
-	case policy.SecretsPrefix + "CreateSecret", policy.SecretsPrefix + "PutSecretValue",
-		policy.SecretsPrefix + "GetSecretValue", policy.SecretsPrefix + "UseSecret": // they seal or open a value
-		return true
-	}
-	return strings.HasPrefix(permission, "GenerateDataKey")
-}
+func cryptographic(permission string) bool { return effect.OfAction(permission).Has(effect.UsesKey) }
 
 func (o *Outcome) kind() usage.Outcome {
 	switch {

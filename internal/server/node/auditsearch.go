@@ -2,43 +2,18 @@ package node
 
 import (
 	"context"
-	"maps"
-	"slices"
-	"sync"
 	"time"
 
-	"github.com/trentkms/trent/api"
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/cloudtrail"
-	"github.com/trentkms/trent/api/iam"
 	"github.com/trentkms/trent/api/jsonapi"
-	"github.com/trentkms/trent/api/sts"
 	"github.com/trentkms/trent/internal/protocol/auditsearch"
-	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region"
 )
 
-// EventNames returns the events that a search accepts even if no record has them. The caller must not
-// change the slice.
-var EventNames = sync.OnceValue(func() []string {
-	names := []string{
-		"DeleteKey", "RotateKey", "DeleteExpiredKeyMaterial", "SynchronizeMultiRegionKey", audit.EventRemoveSegments,
-		"RestoreSnapshot", "RecoverQuorum", "RecoverRootCredentials", "CountRefusedCalls", "SearchEvents", "GetUsage",
-		"JoinNode", "PromoteNode", "RemoveNode", "CountSocketCalls",
-	}
-	for _, op := range slices.Concat(api.Operations(), api.Additions()) {
-		names = append(names, op.Name)
-	}
-	for _, op := range operator.All() {
-		names = append(names, op.Action)
-	}
-	names = slices.AppendSeq(names, maps.Keys(iam.API().Operations))
-	return slices.AppendSeq(names, maps.Keys(sts.API().Operations))
-})
-
 // auditAPIs are those by which accounts read their own records and usage.
 func (n *Node) auditAPIs() []*jsonapi.API {
-	own := &auditsearch.Region{Events: EventNames(), Find: n.finder(accountBudget), Usage: n.Usage}
+	own := &auditsearch.Region{Find: n.finder(accountBudget), Usage: n.Usage}
 	return append(own.APIs(), cloudtrail.API(n.findOwn))
 }
 
@@ -66,7 +41,7 @@ func (n backend) ResolveNames(ctx context.Context, f audit.Filter, future bool) 
 	if st.Region() == nil { // the node has only just joined
 		st = nil
 	}
-	r := auditsearch.Resolver{State: st, Events: EventNames(), Find: n.finder(auditBudget), Pages: operatorPages, Future: future}
+	r := auditsearch.Resolver{State: st, Find: n.finder(auditBudget), Pages: operatorPages, Future: future}
 	return r.Resolve(ctx, f)
 }
 

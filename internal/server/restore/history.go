@@ -12,6 +12,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/server/continuous"
 	"github.com/trentkms/trent/internal/server/node"
 )
@@ -47,6 +48,7 @@ type history struct {
 // record is the part of an audit record that is read.
 type record struct {
 	EventID      string    `json:"eventID"`
+	EventSource  string    `json:"eventSource"`
 	EventName    string    `json:"eventName"`
 	EventTime    time.Time `json:"eventTime"`
 	EventType    string    `json:"eventType"`
@@ -72,6 +74,9 @@ type detailFields struct {
 	Trusted       string `json:"trusted"`
 	Region        string `json:"region"`
 }
+
+// grants reports whether an operator's event that can give or take away has given.
+func (d *detailFields) grants() bool { return d.Allow == "true" || d.Trusted == "true" }
 
 // operatorAgent marks records of what operators did to the region as a whole. Clients can use the same name: see byOperator.
 const operatorAgent = "trent operator"
@@ -173,6 +178,10 @@ func (t *history) recordsSince(ctx context.Context, dir string, snapshotIndex ui
 }
 
 func (t *history) add(r *record) {
+	effects := effect.OfEvent(cmp.Or(r.EventSource, audit.EventSourceKMS), r.EventName)
+	if effects.Has(effect.Transient) {
+		return
+	}
 	arn := ""
 	if len(r.Resources) > 0 {
 		arn = r.Resources[0].ARN
@@ -196,25 +205,14 @@ func (t *history) add(r *record) {
 		if id, err := hex.DecodeString(r.Response.KeyMaterialID); err == nil {
 			t.Materials = slices.DeleteFunc(t.Materials, func(m fsm.MaterialRef) bool { return m.Key == ref && string(m.ID) == string(id) })
 		}
-	case slices.Contains([]string{"Login", "AssumeRoleWithWebIdentity", "RenewToken", "RevokeToken"}, r.EventName):
-		return // a restore ends all logins
 	case r.byOperator():
 		t.federation(r.EventName, details.Region)
 		c := Change{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: operatorAgent, Request: r.Details}
-		switch operatorEffect(r.EventName, &details) {
-		case repeat:
-			t.Revoked = append(t.Revoked, c)
-		case lost:
-			t.Lost = append(t.Lost, c)
-		}
+		t.list(c, revokes(effects) && !details.grants())
 		return
 	}
 	c := Change{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: r.UserIdentity.ARN, Request: r.Request}
-	if revokes(r.EventName) {
-		t.Revoked = append(t.Revoked, c)
-	} else {
-		t.Lost = append(t.Lost, c)
-	}
+	t.list(c, revokes(effects))
 }
 
 // federation notes which region this one has federated with or unfederated from.
@@ -241,76 +239,20 @@ func (t *history) lostFederations(st *fsm.State) (names []string) {
 	return names
 }
 
-// revokes reports whether a change takes something away or replaces it with something narrower. In doubt it returns true.
-func revokes(event string) bool {
-	switch {
-	case event == "CreatePolicyVersion", event == "AddUserToGroup": // the new version may allow less, the group may deny
-		return true
-	case event == "UpdateRole", event == "UpdateUser", event == "UpdateCustomKeyStore": // sessions may be shorter; policies may deny the new name; a store may be out of reach
-		return true
-	case event == "CancelKeyDeletion": // it takes nothing away, but unless it is repeated the key is deleted
-		return true
-	case strings.HasPrefix(event, "Create"):
-		return false
-	}
-	for _, word := range []string{"Delete", "Revoke", "Retire", "Detach", "Remove", "Disable", "Disconnect", "Untag", "Tag", "Schedule", "Deactivate"} {
-		if strings.HasPrefix(event, word) { // conditions of policies may depend on tags
-			return true
-		}
-	}
-	for _, what := range []string{"Policy", "PermissionsBoundary", "AccessKey", "UpdateSigningCertificate", "Alias", "OpenIDConnectProvider"} {
-		if strings.Contains(event, what) {
-			return true
-		}
-	}
-	return false
+// revokes reports whether a change must be repeated after a restore: it may have taken something
+// away, or have kept something from being destroyed. So it is with a change that this release does
+// not know.
+func revokes(effects effect.Set) bool {
+	return effects.May(effect.RevokesRights | effect.Destroys | effect.Rescues)
 }
 
-// effect is what it means that a restore undoes an operator's event.
-type effect uint8
-
-const (
-	// repeat is listed to be done again: the event may have taken something away. It is also the effect of an event
-	// that this version does not know.
-	repeat effect = iota
-	// lost is listed as lost: the event only gave something.
-	lost
-	// harmless is not listed: the event changed nothing, or is a step of another event that is listed.
-	harmless
-)
-
-// operatorEvents has every event that the product records for an operator. TestEveryOperatorEventIsDecided finds them.
-var operatorEvents = map[effect][]string{
-	repeat: {
-		"AdoptHomeRegion", "BlockServedStore", "DeleteGuardrail", "DeleteRootAccessKey", "DeleteServedCredential",
-		"DeleteServedKey", "DeleteServedStore", "DeleteService", "DropDomainKeys", "ForgetRegion", "PutGuardrail",
-		"PutServedKey", "PutServedPolicy", "RegisterRecoveryKey", "ReleaseHomeRegion", "RemoveOperator",
-		"RemoveRecoveryKey", "RequireConfirmations", "ResetKeyPolicy", "RotateDomainKey", "SetQuota", "ShareIdentities",
-		"TrustRegion", "UnfederateRegion", "WithdrawAct", "WithdrawFederationToken",
-	},
-	lost: {
-		"AddOperator", "ApproveCertificate", "BeginIncarnation", "ConfirmRegion", "CreateAccount", "CreateFederationToken",
-		"CreateRootAccessKey", "CreateServedCredential", "CreateServedStore", "CreateService",
-		"CreateServiceLinkedRole", "FederateRegion",
-		"HandOutKeyMaterial", "HandOutSessionKeys", "RecoverQuorum", "RecoverRootCredentials", "RequestConfirmation",
-		"RestoreSnapshot", "SeedAlias", "SeedKey", "SetBackTime", "UnblockServedStore",
-	},
-	harmless: {
-		"ActivateDomainKey", "ChangeSeal", "CompleteAct", "ConfirmAct", "CreateClientCredentials", "FinishDomainKeyRotation",
-		"SaveSnapshot",
-		"CreateJoinToken", "JoinNode", "PromoteNode", "RemoveNode", // a restore keeps no member and no token
-	},
-}
-
-func operatorEffect(event string, details *detailFields) effect {
-	switch {
-	case slices.Contains(operatorEvents[harmless], event):
-		return harmless
-	case slices.Contains(operatorEvents[lost], event),
-		event == "ShareIdentities" && details.Allow == "true", event == "TrustRegion" && details.Trusted == "true":
-		return lost
+// list adds a change to the report.
+func (t *history) list(c Change, revoked bool) {
+	if revoked {
+		t.Revoked = append(t.Revoked, c)
+	} else {
+		t.Lost = append(t.Lost, c)
 	}
-	return repeat
 }
 
 // keyOfARN parses account and key id from a key ARN.

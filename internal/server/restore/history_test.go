@@ -17,8 +17,10 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api"
+	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/iam"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/region"
 )
@@ -36,19 +38,19 @@ func TestHistory(t *testing.T) {
 		13: keyEvent("DeleteExpiredKeyMaterial", "again", `,"serviceEventDetails":{"keyMaterialId":"`+material+`"}`),
 		14: keyEvent("ImportKeyMaterial", "again", `,"responseElements":{"keyMaterialId":"`+material+`"}`),
 		15: keyEvent("RevokeGrant", "k", `,"requestParameters":{"grantId":"g"}`),
-		16: `"eventName":"DeleteAccessKey","requestParameters":{"accessKeyId":"AKIA1"}`,
+		16: `"eventSource":"iam.amazonaws.com","eventName":"DeleteAccessKey","requestParameters":{"accessKeyId":"AKIA1"}`,
 		17: keyEvent("PutKeyPolicy", "k", ""),
 		18: keyEvent("CreateKey", "new", ""),
 		19: keyEvent("DisableKey", "k", `,"errorCode":"AccessDenied"`),
 		20: `"eventName":"RotateDomainKey","userAgent":"trent operator","eventType":"AwsServiceEvent"`,
-		21: `"eventName":"DetachUserPolicy"`,
-		22: `"eventName":"CreatePolicy"`,
+		21: `"eventSource":"iam.amazonaws.com","eventName":"DetachUserPolicy"`,
+		22: `"eventSource":"iam.amazonaws.com","eventName":"CreatePolicy"`,
 		23: `"eventName":"ShareIdentities","userAgent":"trent operator","eventType":"AwsServiceEvent","serviceEventDetails":{"region":"eu-west-1","allow":"true"}`,
 		24: `"eventName":"ShareIdentities","userAgent":"trent operator","eventType":"AwsServiceEvent","serviceEventDetails":{"region":"eu-west-1","allow":"false"}`,
 		25: `"eventName":"DeleteRootAccessKey","userAgent":"trent operator","eventType":"AwsServiceEvent","serviceEventDetails":{"accessKeyId":"AKIA2"}`,
 		26: `"eventName":"DeleteService","userAgent":"trent operator","eventType":"AwsServiceEvent","serviceEventDetails":{"service":"ssm","accessKeyId":"AKIA3"}`,
 		// A client cannot hide a change by the name that it uses.
-		27: `"eventName":"DetachRolePolicy","userAgent":"trent operator","eventType":"AwsApiCall"`,
+		27: `"eventSource":"iam.amazonaws.com","eventName":"DetachRolePolicy","userAgent":"trent operator","eventType":"AwsApiCall"`,
 		28: `"eventName":"RemoveOperator","userAgent":"trent operator","eventType":"AwsServiceEvent","serviceEventDetails":{"operator":"ann","accessKeyId":"AKIA4"}`,
 	}
 	one, two := clitest.AuditLog(t, "n1", records), clitest.AuditLog(t, "n2", records)
@@ -96,38 +98,34 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// TestEveryOperatorEventIsDecided finds the operators' events in the product's source. Each must be in operatorEvents
-// once, and the record that the product writes for it must reach the list that the table names.
+// TestEveryOperatorEventIsDecided finds the region's own events in the product's source. Each must
+// have its effects in package effect, which decide where the report lists it.
 func TestEveryOperatorEventIsDecided(t *testing.T) {
 	t.Parallel()
-	listed := func(name string) effect {
+	for name, where := range operatorEventsInSource(t) {
+		if effect.OfEvent(audit.EventSourceKMS, name) == 0 {
+			t.Errorf("%s: declare the effects of %s in internal/base/effect/events.go", where, name)
+		}
+	}
+	for name, want := range map[string]string{
+		"PutGuardrail": "1 revoked, 0 lost", "CreateAccount": "0 revoked, 1 lost", "SaveSnapshot": "0 revoked, 0 lost",
+		"OfALaterVersion": "1 revoked, 0 lost",
+	} {
 		var r record
 		if err := json.Unmarshal(api.OperatorRecord("r", region.OperatorEvent{Name: name}), &r); err != nil {
 			t.Fatal(err)
 		}
-		var got history
-		got.add(&r)
-		return map[[2]int]effect{{0, 0}: harmless, {1, 0}: repeat, {0, 1}: lost}[[2]int{len(got.Revoked), len(got.Lost)}]
-	}
-	found := operatorEventsInSource(t)
-	for want, names := range operatorEvents {
-		for _, name := range names {
-			if got := listed(name); got != want || found[name] == "" {
-				t.Errorf("%s has effect %d and is recorded at %q, want effect %d and one place in the table", name, got, found[name], want)
-			}
-			delete(found, name)
+		var h history
+		h.add(&r)
+		if got := fmt.Sprintf("%d revoked, %d lost", len(h.Revoked), len(h.Lost)); got != want {
+			t.Errorf("the report of %s has %s, want %s", name, got, want)
 		}
-	}
-	for name, where := range found {
-		t.Errorf("%s: decide in operatorEvents what it means that a restore undoes %s", where, name)
-	}
-	if got := listed("OfALaterVersion"); got != repeat {
-		t.Errorf("an unknown event has effect %d, want it listed to be done again", got)
 	}
 }
 
-// operatorEventsInSource returns where each name is given to an OperatorEvent. It follows a name back through local
-// variables and parameters to string literals, and fails if it finds none.
+// operatorEventsInSource returns where each name is given to an OperatorEvent or InternalEvent. It
+// follows a name back through local variables and parameters to string literals, and fails if it
+// finds none.
 func operatorEventsInSource(t *testing.T) map[string]string {
 	top, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
 	if err != nil {
@@ -210,7 +208,8 @@ func operatorEventsInSource(t *testing.T) map[string]string {
 		for n := range ast.Preorder(f) {
 			switch n := n.(type) {
 			case *ast.CompositeLit:
-				if n.Type == nil || last(n.Type) != "OperatorEvent" || types.ExprString(n.Type) == "fsm.OperatorEvent" {
+				if n.Type == nil || last(n.Type) != "OperatorEvent" && last(n.Type) != "InternalEvent" ||
+					types.ExprString(n.Type) == "fsm.OperatorEvent" {
 					continue
 				}
 				for _, field := range n.Elts {
@@ -237,6 +236,7 @@ func TestRevokes(t *testing.T) {
 		"CreateServiceLinkedRole", "ConnectCustomKeyStore", "CreateCustomKeyStore",
 		"CreateAlias", "CreateGrant", "CreateKey", "EnableKey", "EnableKeyRotation", "ImportKeyMaterial", "ReplicateKey",
 		"RotateKeyOnDemand", "UpdateKeyDescription", "UpdatePrimaryRegion",
+		"DisableKeyRotation", "AddClientIDToOpenIDConnectProvider",
 	}
 	var writes []string
 	for name, op := range iam.API().Operations {
@@ -250,7 +250,11 @@ func TestRevokes(t *testing.T) {
 		}
 	}
 	for _, name := range writes {
-		if want := !slices.Contains(gives, name); revokes(name) != want {
+		effects := effect.OfEvent(audit.EventSourceKMS, name)
+		if iam.API().Operations[name] != nil {
+			effects = effect.OfEvent(iam.API().Source, name)
+		}
+		if want := !slices.Contains(gives, name); revokes(effects) != want {
 			t.Errorf("%s takes something away: %t, want %t", name, !want, want)
 		}
 	}

@@ -3,30 +3,29 @@ package restore
 import (
 	"encoding/json"
 	"strings"
+
+	"github.com/trentkms/trent/internal/base/effect"
+	"github.com/trentkms/trent/region/policy"
 )
 
 // addSecret lists a change of secrets, and reports whether the record is one. Each protocol has its
 // own names for these events, but all note the secret and the actions in additionalEventData.
 func (t *history) addSecret(r *record, keyring string) bool {
-	if r.EventName == "EraseSecret" {
-		return true // the restored region erases it again, or its destruction is listed
-	}
 	var notes map[string]any
 	if json.Unmarshal(r.Notes, &notes) != nil || notes["secretChange"] == nil {
 		return false
 	}
-	list := &t.Lost
+	revoked := false
 	for name, value := range notes {
 		actions, _ := value.(string)
 		for action := range strings.SplitSeq(actions, ",") {
-			// A secret that was undeleted would be erased if that is not repeated.
-			if strings.HasPrefix(name, "secretChange") && action != "CreateSecret" && action != "PutSecretValue" {
-				list = &t.Revoked
+			if strings.HasPrefix(name, "secretChange") && revokes(effect.OfAction(policy.SecretsPrefix+action)) {
+				revoked = true
 			}
 		}
 	}
-	*list = append(*list, Change{
+	t.list(Change{
 		Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: keyring, Principal: r.UserIdentity.ARN, Request: r.Notes,
-	})
+	}, revoked)
 	return true
 }
