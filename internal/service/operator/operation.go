@@ -61,8 +61,14 @@ type Operation struct {
 	run               func(ctx context.Context, b *Backend, request any) (any, error)
 }
 
-// ReadOnly reports whether the operation only reads metadata. It is false for nil.
-func (o *Operation) ReadOnly() bool { return o != nil && o.Effects == effect.ReadsMetadata }
+// ReadOnly reports whether the operation only reads metadata. It is false for nil. A row of
+// package acts has no effects, and goes by its method.
+func (o *Operation) ReadOnly() bool {
+	if o == nil {
+		return false
+	}
+	return o.Effects == effect.ReadsMetadata || o.Effects == 0 && strings.HasPrefix(o.Pattern, "GET ")
+}
 
 // NeedsNamed reports whether no policy can allow a request.
 func (o *Operation) NeedsNamed(path string, body []byte, st *fsm.State) bool {
