@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 var writeAnswers = flag.Bool("write-answers", false, "write testdata/answers.txt anew")
@@ -26,6 +28,7 @@ const askEvery = 40
 // TestAnswers: what the states of the histories answered to each question that State has a method for, they answer today. Unlike the histories,
 // answers may change on purpose: then write the file anew (-write-answers), and look at the methods that differ.
 func TestAnswers(t *testing.T) {
+	testutil.OnlyComputes(t)
 	files, err := filepath.Glob(filepath.Join("testdata", "histories", "*.json.gz"))
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 func createEntries(b testing.TB, l *lab, n, offset int) []*raft.Log {
@@ -197,6 +199,7 @@ func BenchmarkSnapshot100kKeys(b *testing.B) {
 // TestBytesPerKey measures what a key costs in memory all in: row, indexes and its remembered command id, which only the
 // latest RememberedCommands keys have.
 func TestBytesPerKey(t *testing.T) {
+	testutil.OnlyComputes(t)
 	const keys, limit = 20_000, 900
 	heap := func() uint64 {
 		runtime.GC()

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // boundsFile says what each command accepts of each of its fields. Its lines are never changed: a node that accepts less cannot replay a log
@@ -15,6 +17,7 @@ const boundsFile = "testdata/bounds.txt"
 
 // TestGoldenBounds holds the bounds of every field of every command.
 func TestGoldenBounds(t *testing.T) {
+	testutil.OnlyComputes(t)
 	text, err := os.ReadFile(boundsFile)
 	if err != nil && !os.IsNotExist(err) {
 		t.Fatal(err)

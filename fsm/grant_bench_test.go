@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // withGrants makes a key with n grants. spread says how they differ: "grantee" gives each a grantee of its own, "context" gives all to one
@@ -132,6 +134,7 @@ func BenchmarkDeleteKeyWithGrants(b *testing.B) {
 
 // TestBytesPerGrant measures what a grant costs in memory all in.
 func TestBytesPerGrant(t *testing.T) {
+	testutil.OnlyComputes(t)
 	const grants, limit = 20_000, 1200
 	heap := func() uint64 {
 		runtime.GC()

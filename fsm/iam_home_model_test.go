@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // A home and a region that follows it, over the real state machine. The home's reports are kept and arrive any number of times, in any
@@ -272,10 +274,8 @@ func (m *homeModel) step() {
 }
 
 func TestFollowersAreWhatTheirHomeWas(t *testing.T) {
+	testutil.OnlyComputes(t)
 	seeds := int64(60)
-	if testing.Short() {
-		seeds = 20
-	}
 	reached := map[string]int{}
 	for seed := range seeds {
 		m := newHomeModel(t, seed)

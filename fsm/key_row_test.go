@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"unsafe"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // usualKey has every field that is read without the library, each with a value of its own.
@@ -56,6 +58,7 @@ func TestUsualKeysNeedNoLibrary(t *testing.T) {
 
 // TestKeyRowsWithAnyByteChanged also cuts a row at every place, and goes beyond its end and the limits.
 func TestKeyRowsWithAnyByteChanged(t *testing.T) {
+	testutil.OnlyComputes(t)
 	data := encodedRow(t, usualKey())
 	for i := range data {
 		readsLikeTheLibrary(t, data[:i])

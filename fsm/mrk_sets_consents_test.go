@@ -3,6 +3,8 @@ package fsm
 import (
 	"fmt"
 	"testing"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // addReplica has a region ask another one for a replica, and add it to the key's set. Where consents are required the other region gives
@@ -22,6 +24,7 @@ func (w *world) addReplica(r, to *modelRegion) {
 
 // TestModelWithConsents: regions that make a replica only with a consent of their own also come to agree on one version.
 func TestModelWithConsents(t *testing.T) {
+	testutil.OnlyComputes(t)
 	refused, made := 0, 0
 	for seed := range modelSeeds(t, 400) {
 		w := newWorld(t, seed, "a-1", "b-1", "c-1", "d-1")

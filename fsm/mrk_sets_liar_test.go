@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // The same histories with a liar among the regions. It makes documents out of what it has heard, and sends any that the format allows,
@@ -154,6 +156,7 @@ func (w *world) withLiar(faults bool) (lies int) {
 
 // TestModelWithLiar: the others go on as if the liar was not there.
 func TestModelWithLiar(t *testing.T) {
+	testutil.OnlyComputes(t)
 	lies := 0
 	for seed := range modelSeeds(t, 300) {
 		w := newWorld(t, seed, "a-1", "b-1", "c-1", "d-1")
@@ -167,6 +170,7 @@ func TestModelWithLiar(t *testing.T) {
 
 // TestModelFindsLiar: where a guard is missing, the same histories find the damage that the liar does.
 func TestModelFindsLiar(t *testing.T) {
+	testutil.OnlyComputes(t)
 	everybody := func(string) bool { return true }
 	for name, missing := range map[string]struct {
 		signs  func(string) bool

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // The model check explores histories of several regions with one multi-Region key over the real state machine. Messages between regions lie
@@ -781,13 +783,11 @@ func modelSeeds(t *testing.T, otherwise int64) int64 {
 	if n, err := strconv.ParseInt(os.Getenv("TRENT_MODEL_SEEDS"), 10, 64); err == nil {
 		return n
 	}
-	if testing.Short() {
-		return otherwise / 4
-	}
 	return otherwise
 }
 
 func TestModelOfSets(t *testing.T) {
+	testutil.OnlyComputes(t)
 	together := map[int]int{}
 	for seed := range modelSeeds(t, 400) {
 		w := newWorld(t, seed, "a-1", "b-1", "c-1", "d-1")
@@ -810,6 +810,7 @@ func TestModelOfSets(t *testing.T) {
 // TestModelOfMixedVersions: regions that sign what they say about sets and regions that do not know signatures share a key, and are
 // upgraded one by one, in any order.
 func TestModelOfMixedVersions(t *testing.T) {
+	testutil.OnlyComputes(t)
 	for seed := range modelSeeds(t, 200) {
 		w := newWorldOf(t, seed, func(region string) bool { return seed>>(region[0]-'a')&1 == 1 }, "a-1", "b-1", "c-1", "d-1")
 		w.trace = append(w.trace, fmt.Sprint("seed ", seed))

@@ -3,6 +3,8 @@ package fsm
 import (
 	"fmt"
 	"testing"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // comeBack lets a lost region take part again. If others have forgotten it, its operator makes it begin a new incarnation.
@@ -104,6 +106,7 @@ func (w *world) stepWithReturns() {
 // TestModelOfReturns: sets that nobody has signed yet, regions that are lost, forgotten, restored and come back, in any order. There is
 // never more than one primary among the regions that are not lost, and there is one in the end if a region of the set is left.
 func TestModelOfReturns(t *testing.T) {
+	testutil.OnlyComputes(t)
 	back, apart := 0, 0
 	for seed := range modelSeeds(t, 400) {
 		w := newWorldOf(t, seed, func(region string) bool { return seed>>(region[0]-'a')&1 == 1 }, "a-1", "b-1", "c-1", "d-1")

@@ -6,9 +6,12 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 func TestSameLogSameState(t *testing.T) {
+	testutil.OnlyComputes(t)
 	const seeds, length = storeSeeds + 12, 600
 	took, codes := make(map[Kind]int), make(map[Code]int)
 	repeats := 0

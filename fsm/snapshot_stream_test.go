@@ -7,6 +7,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // forge builds a stream by hand, with a digest that fits.
@@ -96,6 +98,7 @@ func TestSnapshotWithoutSections(t *testing.T) {
 
 // Lengths that promise more than there is cost nothing.
 func TestSnapshotReaderAllocatesWhatIsThere(t *testing.T) {
+	testutil.OnlyComputes(t)
 	f := newForge(&snapshotHeader{Index: 5})
 	f.WriteByte(5)
 	f.Write(binary.BigEndian.AppendUint32(nil, maxRow))

@@ -1,7 +1,6 @@
 package hsmtest
 
 import (
-	"crypto/fips140"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -59,7 +58,7 @@ func (s *suite) vectors(file string) vectors {
 
 // testWycheproof runs the vectors that have secrets in them through forged keys.
 func testWycheproof(s *suite) {
-	if testing.Short() && !fips140.Enabled() {
+	if testing.Short() {
 		s.Skip("known answers need no repetition in a short run, under the race detector")
 	}
 	id := s.newDomain()

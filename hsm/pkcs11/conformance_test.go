@@ -62,7 +62,15 @@ func conform(t *testing.T, r *rig, allow Config, tests []string) {
 		}
 		return r.openFor(t, cfg)
 	}
-	hsmtest.RunOnly(t, pool.open, hsmtest.Options{Reopen: reopen, Slow: !thorough}, tests...)
+	hsmtest.RunOnly(t, pool.open, hsmtest.Options{Reopen: reopen, Slow: !thorough}, unlessShort(tests)...)
+}
+
+// unlessShort narrows the suite's tests, in a short run, to those with concurrency.
+func unlessShort(tests []string) []string {
+	if testing.Short() {
+		return []string{"Destroy", "Close", "Context", "Concurrency"}
+	}
+	return tests
 }
 
 // tokenPool provides tokens that are empty except for a transport key, which takes long to generate.

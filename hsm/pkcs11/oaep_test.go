@@ -19,6 +19,7 @@ import (
 
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 var testRSA = sync.OnceValues(func() (*rsa.PrivateKey, error) { return publishedrsa.Generate(2048) })
@@ -114,6 +115,7 @@ func TestUnpadOAEPRefusals(t *testing.T) {
 
 // TestUnpadOAEPWycheproof runs published vectors with an empty label.
 func TestUnpadOAEPWycheproof(t *testing.T) {
+	testutil.OnlyComputes(t)
 	for file, h := range map[string]oaepHash{
 		"rsa_oaep_2048_sha1_mgf1sha1_test.json":     oaepSHA1,
 		"rsa_oaep_2048_sha256_mgf1sha256_test.json": oaepSHA256,

@@ -17,6 +17,7 @@ import (
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
 	"github.com/trentkms/trent/hsm/kwp"
 	"github.com/trentkms/trent/hsm/pkcs8"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestSoftHSMCapabilities checks what SoftHSM2 2.6 can do, and that its gaps are reported.
@@ -94,6 +95,7 @@ func TestSoftHSMCapabilities(t *testing.T) {
 
 // TestStrictFIPS runs itself again with fips140=only: what the mode forbids is not claimed, and the rest works.
 func TestStrictFIPS(t *testing.T) {
+	testutil.OnlyComputes(t)
 	if !fips140.Enforced() {
 		softHSM(t)
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestStrictFIPS$", "-test.v")

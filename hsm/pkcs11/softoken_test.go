@@ -99,7 +99,7 @@ func TestSoftokenConformance(t *testing.T) {
 		}
 	})
 	t.Run("PublicPoint", func(t *testing.T) { keepsPublicPoint(t, open(t)) })
-	hsmtest.Run(t, open, hsmtest.Options{Reopen: reopen, Slow: !thorough, CoarseImport: true})
+	hsmtest.RunOnly(t, open, hsmtest.Options{Reopen: reopen, Slow: !thorough, CoarseImport: true}, unlessShort(nil)...)
 }
 
 // keepsPublicPoint looks into a curve key after each operation that wraps it anew. NSS computes with

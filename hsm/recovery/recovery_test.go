@@ -29,6 +29,7 @@ func newModule(t *testing.T) hsm.Module {
 
 // From one HSM to another by way of the file.
 func TestCeremony(t *testing.T) {
+	testutil.OnlyComputes(t)
 	t.Parallel()
 	ctx := t.Context()
 	key, err := Generate()

@@ -14,8 +14,8 @@ import (
 // TestFIPSModes runs this package's tests that touch cryptography in processes with fips140=on and fips140=only: what
 // is claimed there works, what would panic or fail is ErrUnsupported.
 func TestFIPSModes(t *testing.T) {
-	if fips140.Enabled() {
-		t.Skip("this process is in a FIPS mode itself")
+	if fips140.Enforced() {
+		t.Skip("this process is in the strict mode itself")
 	}
 	if testing.Short() {
 		t.Skip("two more runs of the suite")
@@ -25,7 +25,7 @@ func TestFIPSModes(t *testing.T) {
 		"only": "TestConformanceFIPS|TestTokenSurvives|TestWrongPIN|TestPool.*|TestWycheproofVerify",
 	} {
 		t.Run(mode, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.short", "-test.run=^("+tests+")$")
+			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^("+tests+")$")
 			cmd.Env = append(os.Environ(), "GODEBUG=fips140="+mode)
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, out)

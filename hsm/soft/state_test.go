@@ -20,6 +20,7 @@ import (
 
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // TestContentGolden holds the format of the token file's content.
@@ -218,6 +219,7 @@ func TestCapabilitiesByMode(t *testing.T) {
 
 // TestWycheproofVerify runs the vectors that have public keys only through the code behind Key.Verify.
 func TestWycheproofVerify(t *testing.T) {
+	testutil.OnlyComputes(t)
 	for file, alg := range map[string]hsm.Algorithm{
 		"ecdsa_secp256r1_sha256_test.json":      hsm.ECDSASHA256,
 		"ecdsa_secp384r1_sha384_test.json":      hsm.ECDSASHA384,

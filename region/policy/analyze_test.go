@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/work"
 )
 
@@ -109,6 +110,7 @@ func (a *analysisCase) differs(x *Analysis) string {
 // TestAnalysisIsExact compares analyses with decisions on generated policies. TRENT_ANALYSIS_CASES
 // sets their number.
 func TestAnalysisIsExact(t *testing.T) {
+	testutil.OnlyComputes(t)
 	t.Parallel()
 	cases := 5000
 	if n, err := strconv.Atoi(os.Getenv("TRENT_ANALYSIS_CASES")); err == nil {
@@ -155,6 +157,7 @@ func compareAnalyses(t *testing.T, r *rand.Rand, cases int) {
 
 // TestInexactAnalysesAreFound shows that the comparison fails if something is left out.
 func TestInexactAnalysesAreFound(t *testing.T) {
+	testutil.OnlyComputes(t)
 	t.Parallel()
 	without := func(drop func(*Residual) bool) func(*analysisCase) Analysis {
 		return func(a *analysisCase) Analysis {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/work"
 )
 
@@ -65,6 +66,7 @@ func TestPatternCost(t *testing.T) {
 
 // TestHostilePolicy: a key policy made of wildcards, and a request made for it, take milliseconds.
 func TestHostilePolicy(t *testing.T) {
+	testutil.OnlyComputes(t)
 	for _, unit := range []string{"a?", "aaaaaaaaaaaaaaa?", "?a", "a*"} {
 		for _, size := range []int{20, 60, 1000, 4000} {
 			value := `"*` + strings.Repeat(unit, size/len(unit)) + `b*"`
@@ -82,6 +84,7 @@ func TestHostilePolicy(t *testing.T) {
 
 // TestBudget: what would take seconds is refused, whatever the rest of the policies says, and takes no more than its bound.
 func TestBudget(t *testing.T) {
+	testutil.OnlyComputes(t)
 	condition := func(effect, operator, key, value string) string {
 		values := strings.TrimSuffix(strings.Repeat(`"`+value+`",`, 30000/(len(value)+3)), ",")
 		return `{"Effect":"` + effect + `","Principal":"*","Action":"kms:*","Resource":"*","Condition":{"` + operator + `":{"` + key + `":[` + values + `]}}}`

@@ -34,3 +34,12 @@ func NotQuick(t testing.TB) {
 		t.Skip("starts processes or waits for a real clock: make test runs it")
 	}
 }
+
+// OnlyComputes leaves a test out of short runs, and so out of the race detector's, where it would
+// take ten times as long and has no concurrency to show.
+func OnlyComputes(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("only computes: make test runs it")
+	}
+}
