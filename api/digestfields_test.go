@@ -36,9 +36,9 @@ func TestEventIDsCoverEveryField(t *testing.T) {
 		}
 		return r.EventID
 	}
-	// What is left out follows from the name or from an ARN.
+	// What is left out follows from the name, the command or an ARN.
 	fieldtest.Covers(t, func(ev *region.OperatorEvent) string { return id(OperatorRecord("r", *ev)) },
-		"Account", "Internal", "Details.Name", "Resources.Account")
+		"Account", "Internal", "Details.Name", "Resources.Account", "RequestID")
 	type internal struct {
 		Name, KeyARN string
 		At           int64
