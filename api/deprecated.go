@@ -6,6 +6,7 @@ import (
 	//lint:ignore SA1019 OperatorAPI.Act of release 0.2.0 has its type from there
 	"github.com/trentkms/trent/api/acts"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/service/operator"
 )
 
@@ -20,6 +21,7 @@ func (o *OperatorAPI) find(r *http.Request) *operator.Operation {
 	}
 	return &operator.Operation{
 		Pattern: a.Pattern, Action: a.Action, Level: operator.Level(a.Reach),
+		Effects: effect.OfAction(operator.ActionPrefix + a.Action),
 		Escalates: func(path string, body []byte, st *fsm.State) bool {
 			return a.Beyond(&acts.Request{Path: path, Body: body, State: st})
 		},
