@@ -110,7 +110,7 @@ func TestTracesOfRequests(t *testing.T) {
 		metrics := api.NewMetrics()
 		c.Registry = prometheus.NewRegistry()
 		metrics.Register(c)
-		h := api.NewServer(api.Config{Service: l.service, Audit: c, Logger: c.logger(), Metrics: metrics, MaxInFlight: 1, Operator: operator, Services: []*jsonapi.API{look}}).Handler()
+		h := newServer(t, api.Config{Service: l.service, Audit: c, Logger: c.logger(), Metrics: metrics, MaxInFlight: 1, Operator: operator, Services: []*jsonapi.API{look}}).Handler()
 		request, headers := "POST /", []string{"Content-Type", "Application/X-Amz-JSON-1.1 ; charset=utf-8", "X-Amz-Target", what}
 		switch {
 		case strings.Contains(what, " /"):
@@ -206,7 +206,7 @@ func TestNoPlaceAtAnyDoor(t *testing.T) {
 	look := func(name string) *httptest.ResponseRecorder {
 		return l.handle(h, root, "look", "POST /", `{"Name":"`+name+`"}`, "Content-Type", "application/x-amz-json-1.1", "X-Amz-Target", "Look_1.Look")
 	}
-	h = api.NewServer(api.Config{
+	h = newServer(t, api.Config{
 		Service: l.service, Audit: c, Metrics: metrics, MaxInFlight: 1,
 		Operator: &api.OperatorAPI{Handler: http.NotFoundHandler(), Act: func(*http.Request) *acts.Act { return acts.ListQuotas }},
 		Services: []*jsonapi.API{{Target: "Look_1.", Service: "look", Rate: 4, Operations: map[string]*jsonapi.Operation{
@@ -228,7 +228,7 @@ func TestUndecidedForOtherRegions(t *testing.T) {
 	l, c := newGrantLab(t), &traces{Registry: prometheus.NewRegistry()}
 	l.federate("eu-west-1") // with a transport key that nothing can be sealed for
 	l.newUser(owner, "u", "")
-	s, key := api.NewServer(api.Config{Service: l.service, Audit: c, Logger: c.logger()}), *l.key()
+	s, key := newServer(t, api.Config{Service: l.service, Audit: c, Logger: c.logger()}), *l.key()
 	ask := func(f func(context.Context, string, []byte) ([]byte, error), message []byte, want ...string) {
 		t.Helper()
 		reply, err := f(t.Context(), "eu-west-1", message)

@@ -170,7 +170,7 @@ func TestServiceBesideKMS(t *testing.T) {
 			return &lookOut{Found: in.Name + " of " + c.Caller.Account}, nil
 		}, "Name")},
 	}
-	handler := api.NewServer(api.Config{Service: l.service, Audit: l, Services: []*jsonapi.API{beside}}).Handler()
+	handler := newServer(t, api.Config{Service: l.service, Audit: l, Services: []*jsonapi.API{beside}}).Handler()
 	call := func(who *login, target, body string, change func(*http.Request)) (int, string) {
 		t.Helper()
 		r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body))

@@ -17,8 +17,8 @@ import (
 func TestForwardedRequestHasNoEndpoint(t *testing.T) {
 	t.Parallel()
 	near, far := newGrantLabIn(t, "eu-west-1"), newGrantLabIn(t, "us-east-1")
-	here := api.NewServer(api.Config{Service: near.service, Audit: near, PassOn: true})
-	there := api.NewServer(api.Config{Service: far.service, Audit: far, PassOn: true})
+	here := newServer(t, api.Config{Service: near.service, Audit: near, PassOn: true})
+	there := newServer(t, api.Config{Service: far.service, Audit: far, PassOn: true})
 	near.line().far = there.ServePassed
 	near.federate("us-east-1")
 	private := &api.Endpoint{VpceID: "vpce-0123456789abcdef0", VpcID: "vpc-01234567"}
@@ -67,7 +67,7 @@ func TestForwardingSlotsAreShared(t *testing.T) {
 	l.service.Federate(others)
 	l.federate("us-east-1")
 	l.federate("ap-south-1")
-	h := api.NewServer(api.Config{Service: l.service, Audit: l, PassOn: true}).Handler()
+	h := newServer(t, api.Config{Service: l.service, Audit: l, PassOn: true}).Handler()
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
 	defer close(others.end)

@@ -99,7 +99,7 @@ func newGrantLabIn(t testing.TB, name string) *grantLab {
 		Attestation:    enclaves().roots,
 	})
 	l.initialize()
-	l.server = api.NewServer(api.Config{Service: l.service, Audit: l})
+	l.server = newServer(t, api.Config{Service: l.service, Audit: l})
 	server := httptest.NewServer(l.server.Handler())
 	t.Cleanup(server.Close)
 	l.url = server.URL

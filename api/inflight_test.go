@@ -136,7 +136,7 @@ func (l *lines) count() int {
 // serve starts another server over a lab's region.
 func serve(t *testing.T, l *grantLab, cfg api.Config) string {
 	t.Helper()
-	server := httptest.NewServer(api.NewServer(cfg).Handler())
+	server := httptest.NewServer(newServer(t, cfg).Handler())
 	t.Cleanup(server.Close)
 	return server.URL
 }

@@ -55,7 +55,7 @@ func newLimited(t *testing.T, cfg api.Config, limits pipeline.LimitsConfig) *lim
 			return &lookOut{Found: strings.Repeat("x", int(in.Size))}, nil
 		}, "Size"),
 	}}}
-	l.Handler = api.NewServer(cfg).Handler()
+	l.Handler = newServer(t, cfg).Handler()
 	return l
 }
 

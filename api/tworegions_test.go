@@ -69,7 +69,7 @@ func (l *grantLab) traced(c *traces, cfg api.Config) *api.Server {
 	cfg.Service, cfg.Audit, cfg.Logger, cfg.Metrics = l.service, c, c.logger(), api.NewMetrics()
 	c.Registry = prometheus.NewRegistry()
 	cfg.Metrics.Register(c)
-	return api.NewServer(cfg)
+	return newServer(l.t, cfg)
 }
 
 func (l *grantLab) callKMS(h http.Handler, who *login, operation, body string) *httptest.ResponseRecorder {
@@ -169,7 +169,7 @@ func TestForwardingToTheHome(t *testing.T) {
 		w.Body = bytes.NewBufferString(briefAnswer(w.Body.String()))
 		c.hold(t, w, want...)
 	}
-	line.far = api.NewServer(api.Config{Service: home.service, Audit: home, MaxInFlight: 1}).DecideForwarded
+	line.far = newServer(t, api.Config{Service: home.service, Audit: home, MaxInFlight: 1}).DecideForwarded
 	call("CreateUser&UserName=u", "answer 200.*UserName=u", "total OK iam:CreateUser 1", "!record")
 	call("CreateUser&UserName=u", "answer 409", "total EntityAlreadyExists iam:CreateUser 1", "!record")
 	call("GetUser&UserName=u", "answer 404", "record") // reads stay here
@@ -198,7 +198,7 @@ func TestForwardingToTheHome(t *testing.T) {
 	testutil.Must(s.DecideForwarded(t.Context(), "eu-west-1", handedOver(t, root, newUserForm("v"), nil)))(t)
 	c.hold(t, httptest.NewRecorder(), "not the home of identities any more", "total ServiceUnavailable iam:CreateUser 1")
 	_, err := s.DecideForwarded(t.Context(), "eu-west-1", handedOver(t, root, newUserForm("v"), func(f map[string]any) { f["via"] = 1 }))
-	_, broken := api.NewServer(api.Config{Logger: c.logger()}).DecideForwarded(t.Context(), "eu-west-1", []byte(`{"requestId":"ACTAAAAAAAAAAAAAAAAA","act":{"name":"CreateAccount"}}`))
+	_, broken := newServer(t, api.Config{Logger: c.logger()}).DecideForwarded(t.Context(), "eu-west-1", []byte(`{"requestId":"ACTAAAAAAAAAAAAAAAAA","act":{"name":"CreateAccount"}}`))
 	fmt.Fprintln(&c.text, err, broken)
 	c.hold(t, httptest.NewRecorder(), "unreadable request the region failed", "ERROR.*panic")
 
@@ -276,7 +276,7 @@ func TestVerdicts(t *testing.T) {
 	for operation, cost := range map[string]fewTokens{"CreateKey": 2, primary: 1} {
 		for left, want := range map[fewTokens]string{cost: "yes", cost - 1: "Throttling"} {
 			quotas := &api.Quotas{Default: api.QuotaProfile{operation + " request rate": {Count: 9, Interval: time.Hour}}}
-			l.server = api.NewServer(api.Config{Service: l.service, Audit: l, Quotas: quotas, Lessor: &left})
+			l.server = newServer(t, api.Config{Service: l.service, Audit: l, Quotas: quotas, Lessor: &left})
 			ask(operation, want, nil)
 		}
 	}

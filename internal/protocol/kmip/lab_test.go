@@ -84,6 +84,7 @@ func newLab(t testing.TB) *lab {
 	t.Cleanup(func() {
 		stop()
 		l.must(<-ended)
+		testutil.NothingHeld(t, l.node.Server().Pipeline().Held)
 	})
 	l.kmip, l.caFile = listeners[1].Addr().String(), filepath.Join(f.DataDir, "ca.pem")
 	l.must(os.WriteFile(l.caFile, []byte(l.node.Authorities()), 0o600))

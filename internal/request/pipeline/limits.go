@@ -20,6 +20,7 @@ import (
 type Limits struct {
 	memoryShort func() bool
 	queue       *fair.Queue
+	turns       atomic.Int64 // that queue has given, and not got back
 	strain      *fair.Strain
 	pace        *fair.Pace
 	sessions    bool // the HSM has some to share
@@ -187,6 +188,7 @@ func (l *Limits) wait(ctx context.Context, tenant string, long bool) (work.Turn,
 		l.refused.WithLabelValues("processor", tenant).Inc()
 		return nil, fault.Unavailable(fmt.Errorf("waiting for a turn at expensive work: %w", err))
 	}
+	l.turns.Add(1)
 	return &turn{t, l, tenant}, nil
 }
 
@@ -223,4 +225,5 @@ func (t *turn) Done() {
 		t.Rest(t.limits.strain.Rest(t.Took()))
 	}
 	t.limits.worked.WithLabelValues(t.tenant).Add(t.Turn.Done().Seconds())
+	t.limits.turns.Add(-1)
 }

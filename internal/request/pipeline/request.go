@@ -106,8 +106,8 @@ func (r *Request) finish() {
 
 // release ends the request. Goroutines that outlive it only have a context and rows of the state.
 func (r *Request) release() {
+	r.unreserve() // first, since finish calls the operation, which may panic
 	r.finish()
-	r.unreserve()
 	*r = Request{}
 	requests.Put(r)
 }

@@ -97,6 +97,7 @@ func Serve(t *testing.T, f *config.File) *Served {
 			t.Error(err)
 		}
 	}
+	t.Cleanup(func() { testutil.NothingHeld(t, n.Server().Pipeline().Held) })
 	t.Cleanup(s.Stop)
 	return s
 }

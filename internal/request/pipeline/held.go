@@ -1,0 +1,22 @@
+package pipeline
+
+import "maps"
+
+// Held returns how much of each resource requests hold now, also of the limits that other pipelines
+// share. It is empty when no request is under way, which the fixtures of all tests check.
+func (p *Pipeline) Held() map[string]int64 {
+	l := p.limits
+	held := map[string]int64{
+		"slots": p.slots.total.Load(), "waiting": p.waiting.total.Load(),
+		"bodies": l.bodies.Taken(), "responses": l.responses.Taken(), "anonymous": l.anonymous.Taken(),
+		"questions": l.questions.Taken(), "turns": l.turns.Load(), "queue": int64(l.queue.Waiting()),
+	}
+	for account, own := range *p.slots.accounts.Load() {
+		held["slots of "+account] = own.Load()
+	}
+	for i := range p.waiting.networks {
+		held["waiting of networks"] += p.waiting.networks[i].Load()
+	}
+	maps.DeleteFunc(held, func(_ string, n int64) bool { return n == 0 })
+	return held
+}
