@@ -59,6 +59,8 @@ type Plugin struct {
 	keyID   string    // of the last success, "" before the first
 	good    time.Time // when that was
 	problem error     // of the last test, nil after a success
+	refused error     // the latest refusal since the last success, which an outage does not undo
+	news    int       // counts refusals and new key ids
 }
 
 // Follow tests the key repeatedly until the context ends. This is how the plugin learns of rotations and failures.
@@ -89,7 +91,10 @@ func (p *Plugin) Check(ctx context.Context) error {
 // seal encrypts, and decrypts the result again. Only that shows which material was used, and an API server stores nothing but the
 // ciphertext.
 func (p *Plugin) seal(ctx context.Context, plaintext []byte) (ciphertext []byte, keyID string, err error) {
-	defer func() { p.note(ctx, keyID, err) }()
+	p.mu.Lock()
+	known := p.news
+	p.mu.Unlock()
+	defer func() { p.note(ctx, known, keyID, err) }()
 	sealed, err := p.Service.Encrypt(ctx, &kms.EncryptInput{KeyId: &p.Key, Plaintext: plaintext, EncryptionContext: p.Context})
 	if err != nil {
 		return nil, "", err
@@ -109,16 +114,24 @@ func (p *Plugin) seal(ctx context.Context, plaintext []byte) (ciphertext []byte,
 	return sealed.CiphertextBlob, keyID, nil
 }
 
-// note records the result of a test and logs changes. It ignores a test that its caller gave up.
-func (p *Plugin) note(ctx context.Context, keyID string, err error) {
+// note records the result of a test and logs changes. It ignores a test that its caller gave up, and one
+// that news have overtaken since it began: its result may be the older one.
+func (p *Plugin) note(ctx context.Context, known int, keyID string, err error) {
 	if err != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.news != known {
+		return
+	}
 	before := p.problem
 	p.problem = err
 	if err != nil {
+		if !away(err) {
+			p.refused = err
+			p.news++
+		}
 		if before == nil || explain(before) != explain(err) {
 			p.Log.Error("the key cannot be used", "key", p.Key, "error", explain(err))
 		}
@@ -127,7 +140,11 @@ func (p *Plugin) note(ctx context.Context, keyID string, err error) {
 	if p.keyID != keyID || before != nil {
 		p.Log.Info("the key is in use", "key", p.Key, "key id", keyID)
 	}
+	if p.keyID != keyID {
+		p.news++
+	}
 	p.keyID, p.good = keyID, time.Now()
+	p.refused = nil
 }
 
 // Status answers from memory, since API servers ask often.
@@ -141,7 +158,10 @@ func (p *Plugin) Status(context.Context, *api.StatusRequest) (*api.StatusRespons
 		return nil, refusal(p.problem)
 	}
 	answer := &api.StatusResponse{Version: "v2", Healthz: "ok", KeyId: p.keyID}
-	if p.problem != nil && (!away(p.problem) || time.Since(p.good) > p.Patience) {
+	switch {
+	case p.refused != nil:
+		answer.Healthz = explain(p.refused)
+	case p.problem != nil && time.Since(p.good) > p.Patience:
 		answer.Healthz = explain(p.problem)
 	}
 	return answer, nil
