@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -127,6 +128,10 @@ func putRow(day *bolt.Bucket, key []byte, r *row) error {
 
 // open opens the file, and notes what an upgrade or a crash has left out.
 func (s *Store) open() error {
+	var tried int64 // when the last process tried to write
+	if info, err := os.Stat(s.cfg.Path); err == nil {
+		tried = info.ModTime().Unix()
+	}
 	db, err := bolt.Open(s.cfg.Path, 0o600, &bolt.Options{Timeout: time.Second, FreelistType: bolt.FreelistMapType})
 	if err != nil {
 		return err
@@ -141,8 +146,8 @@ func (s *Store) open() error {
 		} else if s.cfg.Served {
 			s.meta.lose(0, now+1)
 		}
-		if s.meta.Running { // it would have written again within this time
-			s.meta.lose(s.meta.Written, min(now+1, s.meta.Written+2*minuteLength))
+		if s.meta.Running { // it would have tried again within this time
+			s.meta.lose(s.meta.Written, min(now+1, max(s.meta.Written, tried-tried%minuteLength)+2*minuteLength))
 		}
 		s.meta.Written, s.meta.Running = now, true
 		return putMeta(tx, &s.meta)

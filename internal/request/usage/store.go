@@ -219,6 +219,8 @@ func (s *Store) flush(all, closing bool) error {
 		return s.replace(err)
 	case len(order) > 0:
 		s.meta.lose(order[0].unix, now+1)
+		// For open, if this process ends before it can write again. A full disk still takes a time.
+		_ = os.Chtimes(s.cfg.Path, time.Time{}, time.Unix(now, 0))
 	}
 	return err
 }
