@@ -43,13 +43,9 @@ func snapshotSaveCommand() *cobra.Command {
 			"taken. Key material inside it is also wrapped with the domain key.",
 		Example: "  trent operator snapshot save region.snapshot",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := saveSnapshot(cmd.Context(), &f, args[0], cli.NewProgress(cmd)); err != nil {
-				return err
-			}
-			// A node on another machine does not reveal the file key.
-			r, err := (&snapshotSource{Flags: f, digestOnly: f.Remote() != ""}).report(cmd, args[0])
+			r, err := saveSnapshot(cmd, &f, args[0])
 			if err != nil {
-				return errors.Join(fmt.Errorf("the file was written but cannot be verified: %w", err), os.Remove(args[0]))
+				return err
 			}
 			if warning := r.Warning(); warning != "" {
 				_ = terminal.Say(cmd.ErrOrStderr(), "WARNING: %s.\n", warning)
@@ -68,19 +64,31 @@ func snapshotSaveCommand() *cobra.Command {
 	return cmd
 }
 
-// saveSnapshot writes the node's snapshot to a new file, which has a temporary name until it is complete.
-func saveSnapshot(ctx context.Context, f *admin.Flags, path string, progress *cli.Progress) error {
+// saveSnapshot writes the node's snapshot to a new file, which has a temporary name until it is verified.
+func saveSnapshot(cmd *cobra.Command, f *admin.Flags, path string) (r *restore.Snapshot, err error) {
+	progress := cli.NewProgress(cmd)
 	progress.Show("Taking the snapshot")
 	defer progress.Clear()
-	from, err := operator.SaveSnapshot.Open(ctx, f, operator.None{})
+	from, err := operator.SaveSnapshot.Open(cmd.Context(), f, operator.None{})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { _ = from.Close() }()
-	return durable.Create(path, func(to *os.File) error {
+	err = durable.Create(path, func(to *os.File) error {
 		_, err := io.Copy(io.MultiWriter(to, &savedBytes{progress: progress}), from)
-		return err
+		if err != nil {
+			return err
+		}
+		progress.Clear()
+		// A node on another machine does not reveal the file key.
+		source := snapshotSource{Flags: *f, digestOnly: f.Remote() != ""}
+		r, err = source.report(cmd, to.Name())
+		if err != nil {
+			return fmt.Errorf("the file was written but cannot be verified: %w", err)
+		}
+		return nil
 	})
+	return r, err
 }
 
 // savedBytes shows how much was written to it.

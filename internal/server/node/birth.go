@@ -62,10 +62,13 @@ func (b *Birth) Run(ctx context.Context) error {
 	if err == nil {
 		err = b.announce(ctx, staged)
 	}
+	if err == nil {
+		err = b.takePlace(staged)
+	}
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(staged))
 	}
-	return b.takePlace(staged)
+	return nil
 }
 
 // announce starts the new cluster briefly: the HSM must have its domain keys, and its first change is the record of its origin.
