@@ -15,7 +15,9 @@ func (p *Pipeline) Held() map[string]int64 {
 		held["slots of "+account] = own.Load()
 	}
 	for i := range p.waiting.networks {
-		held["waiting of networks"] += p.waiting.networks[i].Load()
+		if n := p.waiting.networks[i].Load(); n != 0 {
+			held["waiting of networks"] += n
+		}
 	}
 	maps.DeleteFunc(held, func(_ string, n int64) bool { return n == 0 })
 	return held
