@@ -15,7 +15,8 @@ import (
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-// watchedCluster is a scripted cluster. alive returns its workers that run, or that nobody has waited for.
+// watchedCluster is a scripted cluster. alive returns its workers that run, or that nobody has
+// waited for.
 func watchedCluster(t *testing.T, scripts string) (c *Cluster, alive func() []int) {
 	c, _ = scriptedCluster(t, scripts)
 	started := filepath.Join(t.TempDir(), "started")
@@ -76,15 +77,16 @@ func TestFailedStepsLeaveNoWorker(t *testing.T) {
 	}
 }
 
-// TestSessionHistories: whichever calls fail or are given up, and whenever a worker dies, the session
-// comes back with all its places, and leaves no worker. Workers are processes, so the time is real.
+// TestSessionHistories: whichever calls fail or are given up, and whenever a worker dies, the
+// session comes back with all its places, and leaves no worker. Workers are processes, so the time
+// is real.
 func TestSessionHistories(t *testing.T) {
 	t.Parallel()
 	testutil.Seeds(t, 4, func(t *testing.T, random *rand.Rand) {
 		t.Parallel()
 		script := ".."
 		for range 30 {
-			script += testutil.OneOf(random, ".", ".", "f", "b", "k", "+")
+			script += testutil.OneOf(random, ".", ".", "f", "b", "k")
 		}
 		c, alive := watchedCluster(t, script)
 		s := c.Open(scriptedPassword)

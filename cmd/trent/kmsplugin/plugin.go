@@ -114,8 +114,8 @@ func (p *Plugin) seal(ctx context.Context, plaintext []byte) (ciphertext []byte,
 	return sealed.CiphertextBlob, keyID, nil
 }
 
-// note records the result of a test and logs changes. It ignores a test that its caller gave up, and one
-// that news have overtaken since it began: its result may be the older one.
+// note records the result of a test and logs changes. It ignores a test that its caller gave up,
+// and one that news have overtaken since it began: its result may be the older one.
 func (p *Plugin) note(ctx context.Context, known int, keyID string, err error) {
 	if err != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return

@@ -275,7 +275,8 @@ func TestLogHistories(t *testing.T) {
 func TestBytesHistories(t *testing.T) {
 	testutil.Seeds(t, 20, func(t *testing.T, random *rand.Rand) {
 		const limit = 1000
-		b, held, total := NewBytes(limit), map[string]int64{}, int64(0)
+		b := NewBytes(limit)
+		held, total := map[string]int64{}, int64(0)
 		for range 200 {
 			tenant, n := testutil.OneOf(random, "a", "a", "b", "c"), 1+random.Int64N(200)
 			if random.IntN(2) == 0 {

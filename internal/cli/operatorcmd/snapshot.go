@@ -64,7 +64,8 @@ func snapshotSaveCommand() *cobra.Command {
 	return cmd
 }
 
-// saveSnapshot writes the node's snapshot to a new file, which has a temporary name until it is verified.
+// saveSnapshot writes the node's snapshot to a new file, which has a temporary name until it is
+// verified.
 func saveSnapshot(cmd *cobra.Command, f *admin.Flags, path string) (r *restore.Snapshot, err error) {
 	progress := cli.NewProgress(cmd)
 	progress.Show("Taking the snapshot")

@@ -15,8 +15,8 @@ import (
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-// TestBrokenConnectionsHoldNothing breaks a connection at each read and write, from the handshake to the
-// last answer. Closing it is what gives its place back.
+// TestBrokenConnectionsHoldNothing breaks a connection at each read and write, from the handshake
+// to the last answer. Closing it is what gives its place back.
 func TestBrokenConnectionsHoldNothing(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

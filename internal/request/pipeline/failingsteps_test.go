@@ -36,8 +36,9 @@ const (
 	starved   mishap = "finds no memory"
 )
 
-// greedy is a request that takes all that one can hold: memory for a large body and a large response,
-// a turn in each step, and the lock of a third attempt. It is also its own cluster and audit log.
+// greedy is a request that takes all that one can hold: memory for a large body and a large
+// response, a turn in each step, and the lock of a third attempt. It is also its own cluster and
+// audit log.
 type greedy struct {
 	region.Cluster
 	Operation // a new method needs no more than a line below

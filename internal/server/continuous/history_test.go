@@ -25,8 +25,8 @@ import (
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-// history is a region whose nodes and target fail at random. The lab's base is the newest snapshot in
-// the target, nil before the first.
+// history is a region whose nodes and target fail at random. The lab's base is the newest snapshot
+// in the target, nil before the first.
 type history struct {
 	*lab
 	random    *rand.Rand
@@ -53,7 +53,8 @@ type replica struct {
 	compacted *fsm.State // where its Raft log begins
 	unshipped *fsm.State // a snapshot
 	mendSpool func()     // nil while the spool works
-	// mayLose says that something has happened that excuses a gap. settled is when Status knows of that.
+	// mayLose says that something has happened that excuses a gap. settled is when Status knows of
+	// that.
 	mayLose bool
 	settled time.Time
 }
@@ -103,7 +104,8 @@ func (h *history) resume(st *fsm.State, applied func(uint64, *raft.Log)) *fsm.FS
 	return testutil.Must(fsm.Resume(own, fsm.Options{OnApply: applied, Fatal: func(err error) { h.Error(err) }}))(h)
 }
 
-// commit appends changes. The indexes between them are those of elections, which Raft keeps to itself.
+// commit appends changes. The indexes between them are those of elections, which Raft keeps to
+// itself.
 func (h *history) commit(bodies ...fsm.Body) {
 	for _, body := range bodies {
 		entry := &raft.Log{Index: h.leader.State().Index() + 1 + h.random.Uint64N(2), Type: raft.LogCommand, AppendedAt: time.Now()}
@@ -128,7 +130,8 @@ func (h *history) catchUp(r *replica) {
 	}
 }
 
-// rotate makes a new version of the domain key active, and once in a history destroys the older ones.
+// rotate makes a new version of the domain key active, and once in a history destroys the older
+// ones.
 func (h *history) rotate() {
 	st := h.leader.State()
 	next := *st.ActiveDomainKey()
@@ -195,7 +198,8 @@ func (h *history) mend(r *replica) {
 	r.hsmAway.Store(false)
 }
 
-// save does what a node does: it saves a snapshot if one is wanted or due. Much can happen before upload.
+// save does what a node does: it saves a snapshot if one is wanted or due. Much can happen before
+// upload.
 func (h *history) save(r *replica, due bool) {
 	have := uint64(0)
 	if r.unshipped != nil {
@@ -288,7 +292,8 @@ func (h *history) step() {
 	synctest.Wait()
 }
 
-// check restores from the target, compares that with what the nodes say, and returns the index reached.
+// check restores from the target, compares that with what the nodes say, and returns the index
+// reached.
 func (h *history) check() (reached uint64) {
 	h.Helper()
 	if h.base != nil {
@@ -335,7 +340,8 @@ func (h *history) checkCovered(who string, covered time.Time, reached uint64) {
 	}
 }
 
-// opens reports whether a snapshot opens with the oldest domain key version and all recovery keys of a state.
+// opens reports whether a snapshot opens with the oldest domain key version and all recovery keys
+// of a state.
 func opens(snapshot, with *fsm.State) bool {
 	for k := range with.RecoveryKeys() {
 		if snapshot.RecoveryKey(k.Name) == nil {
@@ -381,8 +387,8 @@ func (h *history) heal() {
 	}
 }
 
-// TestHistories: in whatever order things fail, the target restores to a state that the region had, and
-// no node claims more than the target has.
+// TestHistories: in whatever order things fail, the target restores to a state that the region
+// had, and no node claims more than the target has.
 func TestHistories(t *testing.T) {
 	t.Parallel()
 	testutil.Seeds(t, 24, func(t *testing.T, random *rand.Rand) {

@@ -13,8 +13,8 @@ import (
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-// TestBrokenConnectionsLeaveTheirPlaces breaks a connection at each read and write. Closing it is what
-// gives its place back.
+// TestBrokenConnectionsLeaveTheirPlaces breaks a connection at each read and write. Closing it is
+// what gives its place back.
 func TestBrokenConnectionsLeaveTheirPlaces(t *testing.T) {
 	t.Parallel()
 	for name, handler := range map[string]http.HandlerFunc{

@@ -36,8 +36,8 @@ func (m *fickleHSM) Health(ctx context.Context) error {
 	return hsm.ErrUnavailable
 }
 
-// TestHSMWatchHistories: a node gives up leadership for every long failure and for no short one, however
-// many, and its health is never older than a second.
+// TestHSMWatchHistories: a node gives up leadership for every long failure and for no short one,
+// however many, and its health is never older than a second.
 func TestHSMWatchHistories(t *testing.T) {
 	t.Parallel()
 	testutil.Histories(t, 50, func(t *testing.T, random *rand.Rand) {

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// NothingHeld fails a test unless held comes to return nothing. It waits, since work may outlast the
-// request that began it.
+// NothingHeld fails a test unless held comes to return nothing. It waits, since work may outlast
+// the request that began it.
 func NothingHeld(t testing.TB, held func() map[string]int64) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); len(held()) > 0; time.Sleep(time.Millisecond) {
@@ -29,8 +29,8 @@ func NothingHeld(t testing.TB, held func() map[string]int64) {
 	}
 }
 
-// Folder describes all that is in and below a folder: by its path, the digest of a file or the type of
-// anything else.
+// Folder describes all that is in and below a folder: by its path, the digest of a file or the
+// type of anything else.
 func Folder(t testing.TB, dir string) map[string]string {
 	t.Helper()
 	root, all := os.DirFS(dir), map[string]string{}
@@ -60,8 +60,8 @@ func Unchanged(t testing.TB, dir string, before map[string]string) {
 	}
 }
 
-// BreakingListener breaks the first connection at its first read or write, the second at its second,
-// and so on.
+// BreakingListener breaks the first connection at its first read or write, the second at its
+// second, and so on.
 type BreakingListener struct {
 	net.Listener
 	accepted atomic.Int64
@@ -94,7 +94,8 @@ type breakingConn struct {
 	closed func()
 }
 
-// breaks counts a read or write. The client learns of a break, and leaves the closing to the server.
+// breaks counts a read or write. The client learns of a break, and leaves the closing to the
+// server.
 func (c *breakingConn) breaks() bool {
 	if c.left.Add(-1) > 0 {
 		return false

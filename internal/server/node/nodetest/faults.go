@@ -12,7 +12,8 @@ import (
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-// FaultyRegion opens the first node of a new region, until the test ends, with an HSM that fails on demand.
+// FaultyRegion opens the first node of a new region, until the test ends, with an HSM that fails
+// on demand.
 func FaultyRegion(t *testing.T, f *config.File) (*node.Node, *hsmtest.Faulty) {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
@@ -26,9 +27,9 @@ func FaultyRegion(t *testing.T, f *config.File) (*node.Node, *hsmtest.Faulty) {
 	return n, module
 }
 
-// FailEachStepOfSave stops the saving of a snapshot at each use of the domain key, the last of which
-// verifies the file. There it lets the HSM fail, or cancels. No new snapshot may have its name in dir at
-// that moment, when a crash would leave it, and dir must be unchanged afterwards.
+// FailEachStepOfSave stops the saving of a snapshot at each use of the domain key, the last of
+// which verifies the file. There it lets the HSM fail, or cancels. No new snapshot may have its
+// name in dir at that moment, when a crash would leave it, and dir must be unchanged afterwards.
 func FailEachStepOfSave(t *testing.T, module *hsmtest.Faulty, dir string, save func(context.Context) error) {
 	t.Helper()
 	before := testutil.Folder(t, dir)
