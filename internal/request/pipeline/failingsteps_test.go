@@ -44,6 +44,7 @@ type greedy struct {
 	Operation // a new method needs no more than a line below
 
 	p       *Pipeline
+	local   bool
 	state   *fsm.State
 	mishaps map[int]mishap // by position in steps
 	cancel  context.CancelFunc
@@ -109,6 +110,8 @@ func (g *greedy) Decode(_ context.Context, r *Request) (Operation, error) {
 func (g *greedy) View(ctx context.Context) (*fsm.State, error) {
 	return g.state, errors.Join(g.step("View"), ctx.Err())
 }
+
+func (g *greedy) State() *fsm.State { return g.state }
 
 func (g *greedy) Now() time.Time { return time.Now() }
 
@@ -184,6 +187,11 @@ func (g *greedy) Send(*Request, []byte) {
 	_ = g.step("Send")
 }
 
+// localGreedy comes through the admin socket.
+type localGreedy struct{ *greedy }
+
+func (g localGreedy) Record(*audit.Record) error { return g.step("Record") }
+
 // serve serves the request. The listeners recover from a panic in the steps of the response.
 func (g *greedy) serve(ctx context.Context, counts *usage.Store) {
 	service := region.New(region.Config{Partition: "aws", Region: "us-east-1", Cluster: g})
@@ -196,7 +204,11 @@ func (g *greedy) serve(ctx context.Context, counts *usage.Store) {
 		}
 		g.p.limits.responses.Return("another", g.taken)
 	}()
-	g.p.Serve(ctx, Client{Addr: "192.0.2.1:1"}, g)
+	var protocol Protocol = g
+	if g.local {
+		protocol = localGreedy{g}
+	}
+	g.p.Serve(ctx, Client{Addr: "192.0.2.1:1"}, protocol)
 }
 
 // leftovers names what the request has left behind.
@@ -231,14 +243,14 @@ func TestFailedStepsLeaveNothing(t *testing.T) {
 	state := testutil.Must(fsm.New(fsm.Options{Fatal: func(err error) { t.Error(err) }}))(t).State()
 	reached, everHeld := map[string]bool{}, map[string]bool{}
 
-	var try func(mishaps map[int]mishap, from int)
-	try = func(mishaps map[int]mishap, from int) {
-		g := &greedy{state: state, mishaps: mishaps, everHeld: everHeld}
+	var try func(local bool, mishaps map[int]mishap, from int)
+	try = func(local bool, mishaps map[int]mishap, from int) {
+		g := &greedy{local: local, state: state, mishaps: mishaps, everHeld: everHeld}
 		g.serve(t.Context(), counts)
 		if left := g.leftovers(); len(left) > 0 {
 			t.Fatalf("Serve with the steps %v, of which %v, leaves %q, want nothing", g.steps, mishaps, left)
 		}
-		if len(mishaps) == 2 {
+		if len(mishaps) == 2 || local && len(mishaps) == 1 {
 			return
 		}
 		ways := []mishap{fails, panics, cancelled, conflicts, starved}
@@ -249,12 +261,13 @@ func TestFailedStepsLeaveNothing(t *testing.T) {
 			reached[g.steps[i]] = true
 			for _, m := range ways {
 				mishaps[i] = m
-				try(mishaps, i+1)
+				try(local, mishaps, i+1)
 			}
 			delete(mishaps, i)
 		}
 	}
-	try(map[int]mishap{}, 0)
+	try(false, map[int]mishap{}, 0)
+	try(true, map[int]mishap{}, 0)
 
 	for _, step := range append(interfaceMethods(t), "View", "Hold", "Append") {
 		if !reached[step] {
