@@ -20,6 +20,7 @@ import (
 // alone are the requests of irreversible operations that need no second operator, by the options
 // that they have, and with ! those that they lack.
 var alone = []struct{ action, options, why string }{
+	{"FederateRegion", "DryRun", "it changes nothing"},
 	{"ForgetRegion", "DryRun", "it changes nothing"},
 	{"ResetKeyPolicy", "DryRun", "it changes nothing"},
 	{"RotateDomainKey", "DryRun", "it changes nothing"},
@@ -80,7 +81,9 @@ func (p *pair) request(o *operator.Operation, bits int) string {
 		p.T.Fatalf("%s(%+v) by one operator = %v and is performed %d times; want it to run alone: %t",
 			o.Action, o.With(bits), err, len(performed), want)
 	}
-	shown := func(a region.WaitingAct) bool { return a.ID == id && a.Path == target && a.Request == string(body) }
+	shown := func(a region.WaitingAct) bool {
+		return a.ID == id && a.Path == target && (a.Request == string(body) || o.IsRepeated())
+	}
 	if all := testutil.Must(p.Node.Service().WaitingActs(p.T.Context()))(p.T); !want && !slices.ContainsFunc(all, shown) {
 		p.T.Errorf("the second operator sees %+v, want %s %s", all, target, body)
 	}
@@ -96,6 +99,9 @@ func (p *pair) confirm(o *operator.Operation, bits int, id string) error {
 	}
 	_, query, _ := strings.Cut(target, "?")
 	performed, err := p.send("bob", "POST", strings.TrimSuffix("/v1/confirmations/"+id+"?"+query, "?"), body)
+	if o.IsRepeated() && err == nil {
+		return nil
+	}
 	if diff := cmp.Diff([]any{o.With(bits)}, performed); diff != "" {
 		p.T.Errorf("confirming %s = %v, and performs another request (-confirmed +performed):\n%s", o.Action, err, diff)
 	}
@@ -107,7 +113,7 @@ func (p *pair) confirm(o *operator.Operation, bits int, id string) error {
 func TestConfirmationCoversOptions(t *testing.T) {
 	p := &pair{keys: map[string][2]string{}, performed: make(chan any, 8), failure: make(chan error, 1)}
 	irreversible := slices.DeleteFunc(slices.Clone(operator.All()), func(o *operator.Operation) bool {
-		return o.Irreversible == nil
+		return o.Irreversible == nil && !o.Admits
 	})
 	for _, o := range irreversible {
 		o.Intercept(t, func(request any) (err error) {
@@ -149,15 +155,36 @@ func (p *pair) varyAfterConfirming(o *operator.Operation, bits int, id string) {
 			testutil.Must(p.send("ann", "DELETE", "/v1/confirmations/"+other, nil))(p.T)
 		}
 	}
-	p.failure <- errors.New("not now")
-	if err := p.confirm(o, bits, id); err == nil {
-		p.T.Fatalf("confirming %s succeeds, although the operation has failed", o.Action)
+	if !o.IsRepeated() {
+		p.failure <- errors.New("not now")
+	}
+	err := p.confirm(o, bits, id)
+	if (err == nil) != o.IsRepeated() {
+		p.T.Fatalf("confirming %s = %v, want an error only if the operation has run and failed", o.Action, err)
 	}
 	for i := range o.Options() {
 		waitsAgain(bits ^ 1<<i)
 	}
-	if err := p.confirm(o, bits, id); err != nil {
-		p.T.Fatalf("confirming %s again: %v", o.Action, err)
+	if o.IsRepeated() {
+		err = p.repeat(o, bits)
+	} else {
+		err = p.confirm(o, bits, id)
+	}
+	if err != nil {
+		p.T.Fatalf("completing the confirmed %s: %v", o.Action, err)
 	}
 	waitsAgain(bits)
+}
+
+// repeat has ann send a request again that bob has confirmed.
+func (p *pair) repeat(o *operator.Operation, bits int) error {
+	method, target, body, err := o.Encode(o.With(bits))
+	if err != nil {
+		return err
+	}
+	performed, err := p.send("ann", method, target, body)
+	if err == nil && len(performed) != 1 {
+		return fmt.Errorf("it is performed %d times, want once", len(performed))
+	}
+	return err
 }

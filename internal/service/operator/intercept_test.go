@@ -42,12 +42,17 @@ func (o *Operation) With(bits int) any {
 		switch set := bits&(1<<i) != 0; {
 		case inPath:
 			option.SetString(map[bool]string{true: "one", false: "other"}[set])
+		case set && name == "TTL":
+			option.SetString("7m")
 		case set:
 			fill(option, name)
 		}
 	}
 	return in.Interface()
 }
+
+// IsRepeated reports whether the first operator sends the request again once it is confirmed.
+func (o *Operation) IsRepeated() bool { return o.token != nil }
 
 // Encode is how clients send a request.
 func (o *Operation) Encode(in any) (method, target string, body []byte, err error) {
