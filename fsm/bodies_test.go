@@ -130,6 +130,7 @@ func goldenCommands() []Command {
 		}},
 		&RenewLogin{"hash", 1033},
 		&DeleteLogin{"hash"},
+		&BeginTracking{},
 		&CreateAliasedKey{key, "alias/a"},
 	)
 	bodies = append(bodies, goldenSecretBodies()...)
@@ -153,6 +154,8 @@ var unset = map[string]bool{
 	// They came later than these commands. TestCredentialBytes has them.
 	"PutIdentity.Identity.Credentials": true, "SyncIdentities.Rows.Identities.Credentials": true,
 	"AdoptHome.Sync.Rows.Identities.Credentials": true,
+
+	"InitRegion.Region.TrackedSince": true, // BeginTracking sets it
 
 	"PutJoinToken.Token.Node":         true,
 	"PutJoinToken.Token.Key":          true,

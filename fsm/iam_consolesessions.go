@@ -88,6 +88,8 @@ func applyPutConsoleSession(t *tx, c *PutConsoleSession) outcome {
 	switch {
 	case t.account(s.Account) == nil:
 		return conflict("no such account")
+	case t.d.tracks() && t.sessionOrphaned(&s):
+		return conflict(ownerGone)
 	case free <= 0:
 		return conflict("the account has too many console sessions")
 	case own >= consoleShare*free:

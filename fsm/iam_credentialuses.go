@@ -8,12 +8,12 @@ import (
 // KindLastCredentialUses is the kind of LastCredentialUses.
 const KindLastCredentialUses Kind = 191
 
-// CredentialUse is the last use of an access key or a role in this region.
+// CredentialUse is the last use of an access key, role, token or certificate in this region.
 type CredentialUse struct {
-	// ID is the access key's, or the unique id of the role.
+	// ID is the access key's, the unique id of the role, or a [HeldID].
 	ID string `cbor:"1,keyasint"`
 	At int64  `cbor:"2,keyasint"`
-	// Service is that of the request: kms, iam, sts.
+	// Service is that of the request: kms, iam, sts, vault, kmip.
 	Service string `cbor:"3,keyasint"`
 }
 
@@ -27,6 +27,10 @@ type LastCredentialUses struct {
 func (LastCredentialUses) Kind() Kind { return KindLastCredentialUses }
 
 const tableCredentialUses = "credential-uses"
+
+// HeldID names a user's token or certificate among last uses, which have those from BeginTracking
+// on. No other ID has a slash.
+func HeldID(user, credential string) string { return user + "/" + credential }
 
 func (u *CredentialUse) primary() []byte { return name1(nil, u.ID) }
 
@@ -56,7 +60,9 @@ func (c *LastCredentialUses) check() error {
 // applyLastCredentialUses keeps the latest use of each.
 func applyLastCredentialUses(t *tx, c *LastCredentialUses) outcome {
 	for _, u := range c.Uses {
-		if t.accessKey(u.ID) == nil && t.identity(u.ID) == nil {
+		user, credential, _ := strings.Cut(u.ID, "/")
+		held := t.d.tracks() && t.identity(user).holds(credential)
+		if !held && t.accessKey(u.ID) == nil && t.identity(u.ID) == nil {
 			continue
 		}
 		if old := t.credentialUse(u.ID); old != nil && old.At >= u.At {

@@ -154,6 +154,8 @@ func applyPutLogin(t *tx, c *PutLogin) outcome {
 		return conflict("no such account")
 	case t.login(l.Hash) != nil:
 		return conflict("the token is taken")
+	case t.d.tracks() && t.loginOrphaned(&l):
+		return conflict(ownerGone)
 	}
 	var ended []*Login
 	account, holder := l.ofAccount(), l.ofHolder()

@@ -43,7 +43,7 @@ func TestSameLogSameState(t *testing.T) {
 	for _, row := range rows {
 		// The test of PurgeGrants is TestGrantsOfADeletedKey, that of the acts which wait for a second operator TestConfirmations, those of
 		// what is set for an account and of the use of credentials TestAccountLimits and TestCredentialUses. Secrets have TestSecretsByChance,
-		// and the other commands of their level tests of their own.
+		// and the other commands of their level and later ones tests of their own.
 		if row != nil && row.kind != KindPurgeGrants && row.level != LevelConfirmations && row.level != LevelAccountLimits && row.level < LevelSecrets && took[row.kind] == 0 {
 			t.Errorf("%s never took effect: the test has lost its reach", row.name)
 		}

@@ -58,6 +58,7 @@ var banned = map[string]string{
 // maxMaps is the number of map types written in each file. Ranging over a map is the easiest way to make two nodes
 // differ, so each new one wants a look: is it only looked up?
 var maxMaps = map[string]int{
+	"iam_owners.go":   1, // looked up only
 	"iam_homesync.go": 8, // rows by what they are, counters by id, names of rows: all looked up; made in newIncoming and judge
 	"schema.go":       2, // tables by name, looked up
 	"remember.go":     2, // newest entry of an id, looked up; made in add

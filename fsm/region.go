@@ -35,6 +35,9 @@ type Region struct {
 	FollowersAt uint64 `cbor:"33,keyasint,omitempty"`
 	// Consents says that replicas need a consent, nil before all nodes know what that is.
 	Consents *ConsentRule `cbor:"50,keyasint,omitempty"`
+	// TrackedSince is the time of BeginTracking, 0 before. From then on the last uses of tokens and
+	// certificates are known, and logins and console sessions go with their owners.
+	TrackedSince int64 `cbor:"310,keyasint,omitempty"`
 	// SetBack records that region time was set back, nil if it never was.
 	SetBack *SetBack `cbor:"150,keyasint,omitempty"`
 	// Signs says that the region signs what it says about multi-Region keys, and checks what others say by their signatures (BeginSigning).

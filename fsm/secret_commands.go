@@ -176,31 +176,43 @@ func (c *PutSecrets) claim() claim {
 }
 
 func applyPutSecrets(t *tx, c *PutSecrets) outcome {
-	ref := c.Changes[0].Secret.keyring()
-	k, out := t.existing(&ref)
+	k, ring, out := t.keyringOf(c.Changes[0].Secret.keyring())
 	if !out.ok() {
 		return out
 	}
+	return t.putSecrets(k, ring, c.Changes)
+}
+
+// keyringOf returns copies of a key and of its keyring, which may be new, or the refusal.
+func (t *tx) keyringOf(ref KeyRef) (*Key, *Keyring, outcome) {
+	k, out := t.existing(&ref)
+	if !out.ok() {
+		return nil, nil, out
+	}
 	if !k.HoldsSecrets() {
-		return conflict("the key cannot hold secrets")
+		return nil, nil, conflict("the key cannot hold secrets")
 	}
 	ring := Keyring{Account: k.Account, KeyID: k.ID}
 	if old := t.keyring(ref); old != nil {
 		ring = *old
 	}
-	objects := make([]string, len(c.Changes))
-	for i := range c.Changes {
-		ch := &c.Changes[i]
+	return k, &ring, done()
+}
+
+func (t *tx) putSecrets(k *Key, ring *Keyring, changes []SecretChange) outcome {
+	objects := make([]string, len(changes))
+	for i := range changes {
+		ch := &changes[i]
 		if (ch.Secret.Serial == 0 || len(ch.Add) > 0) && (!k.Enabled || k.Ending()) {
 			return stale("the key is disabled or pending deletion")
 		}
 		s := ch.Secret
-		if out := t.putSecret(&ring, &s, ch); !out.ok() {
+		if out := t.putSecret(ring, &s, ch); !out.ok() {
 			return out
 		}
 		objects[i] = fmt.Sprintf("%d.%d", s.Serial, s.Current)
 	}
-	t.put(tableKeyrings, &ring)
+	t.put(tableKeyrings, ring)
 	return done(objects...)
 }
 

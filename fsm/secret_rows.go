@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Keyring counts the secrets of a key. A key has the row from its first secret on. After the key's
-// deletion it stays until PurgeSecrets has removed them all.
+// Keyring counts the secrets of a key. A key has the row from its first secret or GuardKeyring on.
+// After the key's deletion it stays until PurgeSecrets has removed them all.
 type Keyring struct {
 	Account string `cbor:"1,keyasint"`
 	KeyID   string `cbor:"2,keyasint"`
@@ -18,6 +18,8 @@ type Keyring struct {
 	Secrets   int64 `cbor:"4,keyasint,omitempty"`
 	Destroyed int64 `cbor:"5,keyasint,omitempty"`
 	Deleted   bool  `cbor:"6,keyasint,omitempty"`
+	// Guarded says that deleting the key takes a permission on its secrets too. It is never cleared.
+	Guarded bool `cbor:"7,keyasint,omitempty"`
 }
 
 // Secret is the metadata of a value that clients may fetch. The value is in its versions.
@@ -230,7 +232,7 @@ func (v *view) secretVersions(s *Secret) iter.Seq[*SecretVersion] {
 		})
 }
 
-// Keyring returns how many secrets a key has, nil if it never had one. The lookups of secrets do
+// Keyring returns how many secrets a key has, nil if it is no keyring. The lookups of secrets do
 // not ask whether the key still exists: callers find the key first.
 func (s *State) Keyring(k KeyRef) *Keyring { return s.keyring(k) }
 

@@ -10,11 +10,16 @@ import (
 
 func goldenSecretBodies() []Body {
 	ref := KeyRef{"111122223333", "key-1"}
-	return []Body{
-		&PutSecrets{[]SecretChange{{
+	changes := func() []SecretChange {
+		return []SecretChange{{
 			Secret{ref.Account, ref.ID, 1, "id", "SymmetricKey", SecretActive, []string{"n"}, []SecretAttribute{{"a", "Text", "v"}}, 1001, 1002, 3, 2, 1003, true, 4},
 			[]SecretVersion{{ref.Account, ref.ID, 1, 3, 1004, 1005, 1006, []byte{0xc1}}}, []VersionMark{{2, 1007, 1008}}, true,
-		}}},
+		}}
+	}
+	return []Body{
+		&PutSecrets{changes()},
+		&PutGuardedSecrets{changes()},
+		&GuardKeyring{ref},
 		&EraseSecret{ref, 1, 2, 1008},
 		&PurgeSecrets{ref},
 		&CreateSecretGrant{Grant{

@@ -129,6 +129,8 @@ func claimOf(body Body) claim {
 		return withinLimits
 	case *PutSecrets:
 		return c.claim()
+	case *PutGuardedSecrets:
+		return (*PutSecrets)(c).claim()
 	case *CreateKey: // an AWS managed key is made by its first use
 		return limitedIf(c.Key.Manager == managedByCustomer, exempt)
 	case *RotateKey:

@@ -171,7 +171,7 @@ func (d *draft) step(index uint64, data []byte, sink func(uint64, []byte) error)
 			return Result{}, fmt.Errorf("fsm: audit record of entry %d: %w", index, err)
 		}
 	}
-	if err := t.flush(); err != nil {
+	if err := t.flushWithOrphans(); err != nil {
 		return Result{}, err
 	}
 	if row.remember && c.ID != (CommandID{}) {
