@@ -87,6 +87,10 @@ func TestClientCertificates(t *testing.T) {
 	if len(listed) != 2 || listed[0].Status != "Active" || strings.Contains(*listed[0].CertificateBody+*listed[1].CertificateBody, "PROOF") {
 		t.Errorf("ListSigningCertificates = %+v, want two active ones without proofs", listed)
 	}
+	answer := l.raw(l.root(owner), "iam", l.Now(), "", "Action=ListSigningCertificates&Version=2010-05-08&UserName=ann")
+	if n := strings.Count(answer, "<LastUsedDate>"); n != 2 {
+		t.Errorf("ListSigningCertificates = %s with %d last uses, want 2", answer, n)
+	}
 	_, err := admin.DeleteUser(ctx, &iam.DeleteUserInput{UserName: new("ann")})
 	ends("DeleteUser", err, "signing certificates")
 	testutil.Must(admin.DeleteSigningCertificate(ctx, &iam.DeleteSigningCertificateInput{UserName: new("ann"), CertificateId: id}))(t)

@@ -9,11 +9,12 @@ import (
 	"github.com/trentkms/trent/fsm"
 )
 
-// The last use of access keys and roles, which shows which of them can be removed. Nodes report it as they do that of KMS keys.
+// The last use of access keys, roles, tokens and certificates, which shows which of them can be
+// removed. Nodes report it as they do that of KMS keys.
 
-// credentialUse is a request that an access key, or a session of a role, has signed.
+// credentialUse is a request that a credential, or a session of a role, has authenticated.
 type credentialUse struct {
-	id      string // of the access key, or the unique id of the role
+	id      string // as in fsm.CredentialUse
 	service string
 	at      time.Time
 }
@@ -30,17 +31,53 @@ func (s *Service) NoteCaller(c *Caller, service string, now time.Time) {
 	case c.Session != nil, c.Kind != PrincipalRoot && c.Kind != PrincipalUser:
 		return
 	}
-	second := now.Unix()
-	if last := c.notedAt.Load(); second > last && c.notedAt.CompareAndSwap(last, second) {
+	if c.firstIn(now) {
 		s.credentials.Observe(credentialUse{id, service, now})
 	}
 }
 
-// reportCredentials reports uses to the region, once all nodes can read such reports.
+// NoteHolder is NoteCaller for a user who has presented a token or certificate, or a login that
+// began with one.
+func (s *Service) NoteHolder(c *Caller, credential, service string, now time.Time) {
+	if c.firstIn(now) {
+		s.held.Observe(credentialUse{fsm.HeldID(c.PrincipalID, credential), service, now})
+	}
+}
+
+// firstIn reports true once for each second.
+func (c *Caller) firstIn(now time.Time) bool {
+	second, last := now.Unix(), c.notedAt.Load()
+	return second > last && c.notedAt.CompareAndSwap(last, second)
+}
+
+// beginTracking makes the state track credentials and owners as soon as every node knows how.
+func (s *Service) beginTracking(ctx context.Context, st *fsm.State) error {
+	if st.Region().TrackedSince != 0 || st.FeatureLevel() < fsm.LevelTracking {
+		return nil
+	}
+	_, err := s.ProposeOwn(ctx, &fsm.BeginTracking{}) // a refusal means that another node was faster
+	return err
+}
+
+// reportCredentials reports uses to the region. Each kind waits until the state takes it.
 func (s *Service) reportCredentials(ctx context.Context) error {
+	st := s.State()
+	if st.FeatureLevel() < fsm.LevelAccountLimits {
+		return nil
+	}
+	if err := s.reportUses(ctx, &s.credentials); err != nil {
+		return err
+	}
+	if r := st.Region(); r == nil || r.TrackedSince == 0 {
+		return nil
+	}
+	return s.reportUses(ctx, &s.held)
+}
+
+func (s *Service) reportUses(ctx context.Context, uses *lastUses[string, credentialUse]) error {
 	now := s.Now()
-	due := s.credentials.due(now)
-	if len(due) == 0 || s.State().FeatureLevel() < fsm.LevelAccountLimits {
+	due := uses.due(now)
+	if len(due) == 0 {
 		return nil
 	}
 	body := &fsm.LastCredentialUses{Uses: make([]fsm.CredentialUse, len(due))}
@@ -51,15 +88,20 @@ func (s *Service) reportCredentials(ctx context.Context) error {
 	if err := s.ProposeSetup(ctx, body); err != nil {
 		return err
 	}
-	s.credentials.sent(due, now)
+	uses.sent(due, now)
 	return nil
 }
 
-// LastCredentialUse merges what the nodes have reported of an access key or role with what this node knows, nil if it was never used in this
-// region. It may miss uses on other nodes of the last ten minutes.
+// LastCredentialUse merges what the nodes have reported of an access key, a role or an
+// [fsm.HeldID] with what this node knows, nil if no use in this region is known. It may miss uses
+// on other nodes of the last ten minutes.
 func (s *Service) LastCredentialUse(st *fsm.State, id string) *fsm.CredentialUse {
 	last := st.CredentialUse(id)
-	if own, ok := s.credentials.last(id); ok && (last == nil || own.at.UnixMilli() >= last.At) {
+	uses := &s.credentials
+	if strings.Contains(id, "/") {
+		uses = &s.held
+	}
+	if own, ok := uses.last(id); ok && (last == nil || own.at.UnixMilli() >= last.At) {
 		return &fsm.CredentialUse{ID: id, At: own.at.UnixMilli(), Service: own.service}
 	}
 	return last

@@ -2,6 +2,7 @@ package region
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -175,5 +176,25 @@ func TestLastUseOfCredentials(t *testing.T) {
 	}
 	if _, ok := l.service.credentials.last("AKIASERVICE"); ok {
 		t.Error("the key of a service is remembered")
+	}
+}
+
+// TestLastUseOfTokens: a use from before the region tracked tokens is reported once it does.
+func TestLastUseOfTokens(t *testing.T) {
+	l := newClockLab(t)
+	s, ctx := l.service, t.Context()
+	other := New(Config{Partition: "aws", Region: "us-east-1", Cluster: l.node, HSM: s.cfg.HSM, Record: l.record})
+	user := fsm.Identity{
+		Account: labAccount, Type: fsm.IdentityUser, ID: "AIDA1", Name: "app", Path: "/",
+		Credentials: []fsm.Credential{{ID: "ACCA1", Kind: fsm.CredentialToken, Digest: make([]byte, 32), Active: true}},
+	}
+	s.NoteHolder(&Caller{Kind: PrincipalUser, PrincipalID: user.ID}, "ACCA1", "vault", labTime)
+	err := errors.Join(s.ProposeSetup(ctx, &fsm.PutIdentity{Identity: user}), s.reportCredentials(ctx), s.RunDue(ctx), s.reportCredentials(ctx))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := fsm.CredentialUse{ID: fsm.HeldID(user.ID, "ACCA1"), At: labTime.UnixMilli(), Service: "vault"}
+	if got := other.LastCredentialUse(other.State(), want.ID); got == nil || *got != want {
+		t.Errorf("LastCredentialUse at another node = %+v, want %+v", got, want)
 	}
 }

@@ -69,6 +69,9 @@ func (s *Service) RunDue(ctx context.Context) error {
 	if err := s.requireConsents(ctx, st); err != nil {
 		return err
 	}
+	if err := s.beginTracking(ctx, st); err != nil {
+		return err
+	}
 	b := batch{left: scheduleBatch}
 	if now.UnixMilli() >= st.Region().HoldUntil { // during a hold the state would refuse
 		for k := range st.DueDeletions(now.UnixMilli()) {

@@ -94,7 +94,8 @@ type Service struct {
 	// purposeKeys are keys that belong to a version of the domain key, tokenKeys those of single session tokens.
 	purposeKeys, tokenKeys derivedKeys
 	unmarked               unmarkedTokens
-	credentials            lastUses[string, credentialUse]
+	credentials            lastUses[string, credentialUse] // access keys and roles
+	held                   lastUses[string, credentialUse] // tokens and certificates
 	log                    *slog.Logger
 }
 
@@ -127,7 +128,7 @@ func New(cfg Config) *Service {
 		storesChanged: notify.NewSignal(),
 
 		purposeKeys: derivedKeys{most: maxPurposeKeys}, tokenKeys: derivedKeys{most: maxTokenKeys}, unmarked: newUnmarkedTokens(),
-		credentials: newLastUses[string, credentialUse](),
+		credentials: newLastUses[string, credentialUse](), held: newLastUses[string, credentialUse](),
 	}
 }
 

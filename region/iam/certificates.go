@@ -31,6 +31,9 @@ type SigningCertificate struct {
 	CertificateBody string    `wire:"CertificateBody"`
 	Status          string    `wire:"Status"`
 	UploadDate      time.Time `wire:"UploadDate"`
+	// Lists have these two, which AWS lacks. Uses before TrackingStartDate are not known.
+	LastUsedDate      shape.Opt[time.Time] `wire:"LastUsedDate"`
+	TrackingStartDate shape.Opt[time.Time] `wire:"TrackingStartDate"`
 }
 
 func showCertificate(u *fsm.Identity, c *fsm.Credential) SigningCertificate {
@@ -231,7 +234,9 @@ func (s Service) ListCertificates(_ context.Context, c *region.Call, in *ListAcc
 	}
 	var all []SigningCertificate
 	for _, cert := range certificatesOf(u) {
-		all = append(all, showCertificate(u, &cert))
+		shown := showCertificate(u, &cert)
+		shown.LastUsedDate, shown.TrackingStartDate = s.lastUseOf(c.State, u, &cert)
+		all = append(all, shown)
 	}
 	slices.SortFunc(all, func(a, b SigningCertificate) int { return strings.Compare(a.CertificateID, b.CertificateID) })
 	out := &ListCertificatesOutput{Certificates: []SigningCertificate{}}

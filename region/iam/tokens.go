@@ -32,6 +32,9 @@ type Token struct {
 	ExpirationDate shape.Opt[time.Time] `wire:"ExpirationDate"`
 	ID             string               `wire:"ServiceSpecificCredentialId"`
 	ServiceName    string               `wire:"ServiceName"`
+	// Lists have these two, which AWS lacks. Uses before TrackingStartDate are not known.
+	LastUsedDate      shape.Opt[time.Time] `wire:"LastUsedDate"`
+	TrackingStartDate shape.Opt[time.Time] `wire:"TrackingStartDate"`
 }
 
 func showToken(u *fsm.Identity, c *fsm.Credential) Token {
@@ -40,6 +43,17 @@ func showToken(u *fsm.Identity, c *fsm.Credential) Token {
 		t.ExpirationDate = shape.Some(instant(c.ExpiresAt))
 	}
 	return t
+}
+
+// lastUseOf returns the last use of a token or certificate, and since when its uses are known.
+func (s Service) lastUseOf(st *fsm.State, u *fsm.Identity, c *fsm.Credential) (last, since shape.Opt[time.Time]) {
+	if use := s.LastCredentialUse(st, fsm.HeldID(u.ID, c.ID)); use != nil {
+		last = shape.Some(instant(use.At))
+	}
+	if tracked := st.Region().TrackedSince; tracked != 0 {
+		since = shape.Some(instant(max(tracked, c.CreatedAt)))
+	}
+	return last, since
 }
 
 // tokensOf returns the tokens of a user, none for the root user.
@@ -159,7 +173,9 @@ func (s Service) ListTokens(_ context.Context, c *region.Call, in *ServiceSpecif
 	if in.ServiceName.Or(TokenService) == TokenService {
 		for u := range users {
 			for _, token := range tokensOf(u) {
-				all = append(all, showToken(u, &token))
+				shown := showToken(u, &token)
+				shown.LastUsedDate, shown.TrackingStartDate = s.lastUseOf(c.State, u, &token)
+				all = append(all, shown)
 			}
 		}
 	}

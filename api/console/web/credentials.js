@@ -1,6 +1,6 @@
 // The credentials of users: access keys, client certificates and Vault tokens.
 
-import { audit, iam, iamList, now } from './client.js';
+import { iam, iamList, now } from './client.js';
 import { approval, createAccessKey, kmipClient, vaultClient } from './clients.js';
 import { h } from './dom.js';
 import { keyringOf, kmipPath } from './enrol.js';
@@ -25,18 +25,14 @@ const lastUseOfKey = (AccessKeyId) => later(() => optional(iam('GetAccessKeyLast
   .then(({ AccessKeyLastUsed: used }) => (used?.LastUsedDate ? relative(used.LastUsedDate) : 'never')), 'iam:GetAccessKeyLastUsed'));
 
 /**
- * IAM tells the last use of access keys only, so the audit log is asked.
- * @param {string} AccessKeyId of a certificate or token
+ * @param {{LastUsedDate?: string, TrackingStartDate?: string}} credential a certificate or token, as IAM lists it
  * @param {string} created
  */
-const lastRecord = (AccessKeyId, created) => later(() => optional(
-  audit('TrentAudit.SearchEvents', { AccessKeyId, StartTime: millis(created) / 1000, MaxResults: 1 }).then(({ Events, NextToken, Gaps }) =>
-    (Events?.length ? relative(JSON.parse(Events[0]).eventTime) : NextToken || Gaps?.length ? 'not in the records searched' : 'never'),
-  (error) => {
-    if (error.code !== 'NotFoundException') throw error;
-    return 'none on record';
-  }),
-  'cloudtrail:LookupEvents'));
+function lastUse({ LastUsedDate, TrackingStartDate }, created) {
+  if (LastUsedDate) return relative(LastUsedDate);
+  if (!TrackingStartDate) return 'unknown';
+  return millis(TrackingStartDate) > millis(created) ? ['not since ', day(TrackingStartDate)] : 'never';
+}
 
 /**
  * @param {string} status
@@ -73,11 +69,11 @@ const kinds = {
     const details = async () => show('Client certificate', facts([['SHA-256', copyable(await fingerprint(c.der), 'the SHA-256')]]),
       h('pre', { tabindex: '0' }, c.CertificateBody), c.Status !== 'Active' && h('details', null, h('summary', null, 'If it came without its key'), approval(Arn, c.CertificateId)));
     return ['Client certificate', button(h('code', null, c.CertificateId), details, { kind: 'link' }), state(c.Status, c.expires),
-      relative(c.UploadDate), day(c.expires), lastRecord(c.CertificateId, c.UploadDate),
+      relative(c.UploadDate), day(c.expires), lastUse(c, c.UploadDate),
       actions(toggle('UpdateSigningCertificate', input, c.Status, what), removal('Revoke', what, fetched, () => iam('DeleteSigningCertificate', input)))];
   }),
   ListServiceSpecificCredentials: async ({ UserName }) => (await tokensOf({ UserName })).items.map(({ ServiceSpecificCredentialId: id, ...t }) => [
-    'Vault token', h('code', null, id), state(t.Status, t.ExpirationDate), relative(t.CreateDate), t.ExpirationDate ? day(t.ExpirationDate) : 'never', lastRecord(id, t.CreateDate),
+    'Vault token', h('code', null, id), state(t.Status, t.ExpirationDate), relative(t.CreateDate), t.ExpirationDate ? day(t.ExpirationDate) : 'never', lastUse(t, t.CreateDate),
     actions(removal('Revoke', `the token ${id}`, fetched, () => iam('DeleteServiceSpecificCredential', { UserName, ServiceSpecificCredentialId: id })))]),
 };
 

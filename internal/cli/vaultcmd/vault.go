@@ -2,12 +2,12 @@
 package vaultcmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net/url"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -99,18 +99,19 @@ func tokensCommand() *cobra.Command {
 	return command("tokens USER", 1, "List a user's tokens", "trent vault tokens mariadb",
 		func(ctx context.Context, c *awsclient.Client, args []string, out io.Writer) error {
 			var list struct {
-				Tokens []struct {
-					ID                         string `xml:"ServiceSpecificCredentialId"`
-					CreateDate, ExpirationDate string
-				} `xml:"ServiceSpecificCredentials>member"`
+				Tokens []awsclient.Credential `xml:"ServiceSpecificCredentials>member"`
 			}
 			// One page holds more than a user can have.
 			if err := c.IAM(ctx, "ListServiceSpecificCredentials", url.Values{"UserName": {args[0]}}, &list); err != nil {
 				return err
 			}
-			t := cli.NewTable(out, "ID\tCREATED\tEXPIRES")
+			t := cli.NewTable(out, "ID\tCREATED\tEXPIRES\tLAST USE")
 			for _, token := range list.Tokens {
-				t.Row("%s\t%s\t%s", token.ID, token.CreateDate, cmp.Or(token.ExpirationDate, "never"))
+				expires := "never"
+				if !token.Expires.IsZero() {
+					expires = token.Expires.Format(time.RFC3339)
+				}
+				t.Row("%s\t%s\t%s\t%s", token.ID, token.Created.Format(time.RFC3339), expires, token.LastUsed())
 			}
 			return t.Flush()
 		})

@@ -23,9 +23,30 @@ type Credential struct {
 	Status  string    `json:"status"`
 	Created time.Time `json:"created" xml:"CreateDate"`
 	Expires time.Time `json:"expires,omitzero" xml:"ExpirationDate"`
+	Use
 	// Subject and PEM are a certificate's.
 	Subject string `json:"subject,omitempty" xml:"-"`
 	PEM     string `json:"pem,omitempty" xml:"-"`
+}
+
+// Use is what the region knows of the uses of a certificate or token.
+type Use struct {
+	LastUse time.Time `json:"lastUse,omitzero" xml:"LastUsedDate"`
+	// TrackedSince is since when uses are known, zero if none are yet.
+	TrackedSince time.Time `json:"trackedSince,omitzero" xml:"TrackingStartDate"`
+}
+
+// LastUsed puts the last use into words. It says "never" only if all uses are known.
+func (c *Credential) LastUsed() string {
+	switch {
+	case !c.LastUse.IsZero():
+		return c.LastUse.Format(time.RFC3339)
+	case c.TrackedSince.IsZero():
+		return "unknown"
+	case c.TrackedSince.After(c.Created):
+		return "not since " + c.TrackedSince.Format(time.RFC3339)
+	}
+	return "never"
 }
 
 // UserCredentials reads the client certificates and tokens of all users of the account.
@@ -63,6 +84,7 @@ func (c *Client) credentialsOf(ctx context.Context, user string) (all []Credenti
 			ID                      string `xml:"CertificateId"`
 			CertificateBody, Status string
 			UploadDate              time.Time
+			Use
 		} `xml:"Certificates>member"`
 	}
 	for _, operation := range []string{"ListSigningCertificates", "ListServiceSpecificCredentials"} {
@@ -81,7 +103,7 @@ func (c *Client) credentialsOf(ctx context.Context, user string) (all []Credenti
 		}
 		all = append(all, Credential{
 			User: user, Kind: KindCertificate, ID: pinned.ID, Status: pinned.Status, Created: pinned.UploadDate,
-			Expires: cert.NotAfter, Subject: cert.Subject.String(), PEM: pinned.CertificateBody,
+			Expires: cert.NotAfter, Subject: cert.Subject.String(), PEM: pinned.CertificateBody, Use: pinned.Use,
 		})
 	}
 	for _, token := range out.Tokens {

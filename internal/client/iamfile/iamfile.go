@@ -101,6 +101,9 @@ func Export(ctx context.Context, c *awsclient.Client, out io.Writer) error {
 	} else if err != nil {
 		f.Omissions = []string{"client certificates and tokens: " + err.Error()}
 	}
+	for i := range f.Credentials {
+		f.Credentials[i].Use = awsclient.Use{} // the same identities give the same file
+	}
 	e := json.NewEncoder(out)
 	e.SetIndent("", "  ")
 	return e.Encode(f)

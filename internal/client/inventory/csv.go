@@ -101,9 +101,20 @@ func (r *Report) CSV(w io.Writer) error {
 	}
 	for i := range r.Credentials {
 		c := &r.Credentials[i]
-		add("client "+c.Kind, &Key{Description: credentialName(c), State: c.Status, Created: c.Created, Expires: c.Expires})
+		add("client "+c.Kind, &Key{
+			Description: credentialName(c), State: c.Status, Created: c.Created, Expires: c.Expires,
+			LastUse: c.LastUse, UnusedSince: unusedSince(c),
+		})
 	}
 	return err
+}
+
+// unusedSince is set only without a last use, as for keys.
+func unusedSince(c *awsclient.Credential) time.Time {
+	if c.LastUse.IsZero() {
+		return c.TrackedSince
+	}
+	return time.Time{}
 }
 
 func credentialName(c *awsclient.Credential) string {

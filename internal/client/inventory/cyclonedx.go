@@ -103,8 +103,15 @@ func (r *Report) CycloneDX(w io.Writer) error {
 				"subjectName": c.Subject, "notValidAfter": c.Expires, "certificateFormat": "X.509",
 			}}
 		}
+		properties := []property{{"trent:state", c.Status}}
+		if !c.LastUse.IsZero() {
+			properties = append(properties, property{"trent:lastUse", date(c.LastUse)})
+		}
+		if since := unusedSince(c); !since.IsZero() {
+			properties = append(properties, property{"trent:unusedSince", date(since)})
+		}
 		all = append(all, component{
-			Type: cryptoAsset, Ref: c.Kind + "/" + c.ID, Name: credentialName(c), Crypto: asset, Properties: []property{{"trent:state", c.Status}},
+			Type: cryptoAsset, Ref: c.Kind + "/" + c.ID, Name: credentialName(c), Crypto: asset, Properties: properties,
 		})
 	}
 	omissions := []property{}

@@ -262,7 +262,7 @@ func TestCommands(t *testing.T) {
 	}
 	first := run(`revoke db (\w+)\nexport VAULT_ADDR='https://h'\nexport VAULT_TOKEN='(.+)'\n$`, "enrol", "db", "--kv", "db", "--address", "https://h")
 	second := run(`VAULT_TOKEN='(.+)'`, "enrol", "db", "--days", "2")
-	run(first[1]+` +20\S+ +never`, "tokens", "db")
+	run(first[1]+` +20\S+ +never +(never|unknown|not since)`, "tokens", "db")
 	if out := new(strings.Builder); iamfile.Export(t.Context(), l.root, out) != nil || !strings.Contains(out.String(), first[1]) {
 		t.Errorf("Export writes %s, want the token's ID", out)
 	} else if file := []byte(out.String()); iamfile.Import(t.Context(), l.root, file, out) != nil || !strings.Contains(out.String(), "not imported") {

@@ -30,11 +30,20 @@ func (a *Authenticator) Holder(c *region.Call, kind fsm.CredentialKind, digest [
 		return caller, fault.New(fault.UnrecognizedClientException, "The credential %s expired at %s.",
 			credential.ID, time.UnixMilli(credential.ExpiresAt).UTC().Format(time.RFC3339))
 	}
+	a.service.NoteHolder(caller, credential.ID, serviceOf(kind), c.Now)
 	return caller, nil
 }
 
+// serviceOf names the protocol that takes a kind of credential, for its last use.
+func serviceOf(kind fsm.CredentialKind) string {
+	if kind == fsm.CredentialCertificate {
+		return "kmip"
+	}
+	return "vault"
+}
+
 func (a *Authenticator) holder(st *fsm.State, user *fsm.Identity, credential *fsm.Credential) (*region.Caller, error) {
-	name := user.ID + "/" + credential.ID // no access key has a slash
+	name := fsm.HeldID(user.ID, credential.ID)
 	if k, ok := a.callers.Get(name); ok && k.caller.Standing.Current(st) {
 		return k.caller, nil
 	}

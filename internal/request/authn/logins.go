@@ -35,6 +35,11 @@ func (a *Authenticator) Login(c *region.Call, digest [sha256.Size]byte) (*region
 		return caller, l, fault.New(fault.UnrecognizedClientException, "The token expired at %s. Log in again.",
 			time.UnixMilli(l.Expires).UTC().Format(time.RFC3339))
 	}
+	if service := serviceOf(fsm.CredentialToken); l.Provider == "" {
+		a.service.NoteHolder(caller, l.Origin, service, c.Now) // deleting the token would end the login
+	} else {
+		a.service.NoteCaller(caller, service, c.Now)
+	}
 	return caller, l, nil
 }
 
