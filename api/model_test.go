@@ -166,7 +166,7 @@ func (w *walker) structure(path, name string, members []awsjson.Member) {
 	for _, member := range members {
 		at := path + "." + member.Name
 		typeName, ok := want.Members[member.Name]
-		if !ok && !w.input && member.Name == "SecretCount" { // Trent's own, and absent for keys without secrets
+		if !ok && !w.input && (member.Name == "SecretCount" || member.Name == "KeyringGuarded") { // Trent's own, for keyrings
 			continue
 		}
 		if !ok {

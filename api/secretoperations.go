@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/service/secrets"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keystate"
@@ -19,12 +20,15 @@ func secretOperations() []*Operation {
 				fault.UnsupportedOperationException),
 		}
 	}
+	guard := row("GuardKeyring", Write, QuotaOfChanges)
+	guard.Effects = effect.RevokesRights // it has no action of its own
 	return []*Operation{
 		repeatable(define(row("CreateSecret", Write, QuotaOfKeys, "SecretId", "NumberOfBytes", "Type", "State", "Names"),
 			secrets.Create), secrets.CreateAgain),
 		define(row("DescribeSecret", Read, QuotaOfNone, "SecretId"), secrets.Describe),
 		define(row("DestroySecret", Write, QuotaOfNone, "SecretId", "VersionNumber", "PendingWindowInDays"), secrets.Destroy),
 		define(row("GetSecretValue", Crypto, QuotaOfKeys, "SecretId", "VersionNumber"), secrets.Get),
+		define(guard, secrets.Guard),
 		define(row("ListSecrets", Read, QuotaOfNone, "Name", "Prefix", "Destroyed", "Limit"), secrets.List),
 		repeatable(define(row("PutSecretValue", Write, QuotaOfKeys, "SecretId", "VersionNumber", "CheckAndSet"),
 			secrets.Put), secrets.PutAgain),

@@ -89,6 +89,9 @@ func (in *UpdateAliasInput) Resolve(r *Resolver) error {
 		return err
 	}
 	r.Alias(in.AliasName)
+	if t.Key == nil || t.Key.ID != a.KeyID {
+		r.leavesKey(a)
+	}
 	r.Resource(a.Account, r.Service.AliasARN(a.Account, a.Name))
 	r.Resource(t.Account, t.ARN)
 	return nil
@@ -139,6 +142,7 @@ func (in *DeleteAliasInput) Resolve(r *Resolver) error {
 		return err
 	}
 	r.Alias(in.AliasName)
+	r.leavesKey(a)
 	r.Resource(a.Account, r.Service.AliasARN(a.Account, a.Name))
 	r.Resource(a.Account, r.Call.Targets[0].ARN)
 	return nil

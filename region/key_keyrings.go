@@ -5,16 +5,40 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/region/envelope"
 	"github.com/trentkms/trent/region/fault"
+	"github.com/trentkms/trent/region/policy"
 	"github.com/trentkms/trent/region/shape"
 )
 
 // What a key does as the keyring of secrets. Package internal/service/secrets decides who may ask for it.
+
+// mountPrefix begins the aliases by which clients of Vault's KV find their keyrings.
+const mountPrefix = "alias/kv/"
+
+// losesSecrets makes a call that takes all secrets of a guarded keyring from its clients need the
+// permission to destroy them. No SecretId is named, so a right to single secrets is not enough.
+// The key is nil if it is another account's.
+func (r *Resolver) losesSecrets(k *fsm.Key) {
+	if k != nil && r.Call.State.Guarded(k) {
+		r.Call.Targets = append(r.Call.Targets, Target{
+			Permission: policy.SecretsPrefix + "DestroySecret", Key: k, Account: k.Account, ARN: r.Service.KeyARN(k),
+		})
+	}
+}
+
+// leavesKey is for a call that takes an alias from its key. Whoever can do so with the alias of a
+// mount can also put a key of their own in the keyring's place, and read what is stored next.
+func (r *Resolver) leavesKey(a *fsm.Alias) {
+	if strings.HasPrefix(a.Name, mountPrefix) {
+		r.losesSecrets(r.Call.State.Key(a.Account, a.KeyID))
+	}
+}
 
 // SealValue encrypts a version of a secret under the current material of its keyring.
 func (s *Service) SealValue(ctx context.Context, c *Call, k *fsm.Key, id string, version int64, value shape.Secret) (sealed []byte, err error) {

@@ -69,7 +69,8 @@ type GetKeyLastUsageOutput struct {
 	KeyLastUsage      *KeyLastUsageData `wire:"KeyLastUsage"`
 	TrackingStartDate time.Time         `wire:"TrackingStartDate"`
 	KeyCreationDate   time.Time         `wire:"KeyCreationDate"`
-	SecretCount       shape.Opt[int64]  `wire:"SecretCount"` // Trent's own
+	SecretCount       shape.Opt[int64]  `wire:"SecretCount"`    // Trent's own
+	KeyringGuarded    shape.Opt[bool]   `wire:"KeyringGuarded"` // likewise; absent for a key that is no keyring
 }
 
 // GetKeyLastUsage merges what the region's nodes reported with what this node knows. It may miss uses on other nodes of the last ten
@@ -79,6 +80,9 @@ func (s *Service) GetKeyLastUsage(_ context.Context, c *Call, _ *KeyInput) (*Get
 	out := &GetKeyLastUsageOutput{
 		KeyID: k.ID, KeyLastUsage: &KeyLastUsageData{}, KeyCreationDate: Millis(k.CreatedAt),
 		TrackingStartDate: Millis(trackedSince(c.State, k)), SecretCount: SecretCount(c.State, k),
+	}
+	if ring := c.State.Keyring(keyRef(k)); ring != nil {
+		out.KeyringGuarded = shape.Some(ring.Guarded)
 	}
 	if last := s.lastUse(c.State, k); last != nil {
 		out.KeyLastUsage = &KeyLastUsageData{

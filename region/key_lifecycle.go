@@ -34,7 +34,11 @@ type ScheduleKeyDeletionInput struct {
 
 // Resolve implements Input.
 func (in *ScheduleKeyDeletionInput) Resolve(r *Resolver) error {
-	return r.Key(in.KeyID, Conditions{PendingWindowDays: in.PendingWindowInDays})
+	if err := r.Key(in.KeyID, Conditions{PendingWindowDays: in.PendingWindowInDays}); err != nil {
+		return err
+	}
+	r.losesSecrets(r.Call.Key())
+	return nil
 }
 
 // ScheduleKeyDeletionOutput tells when the key will be deleted.

@@ -82,6 +82,7 @@ var heavyKMS = map[string]heavy{
 	"DescribeSecret": onSecret(),
 	"DestroySecret":  onSecret(),
 	"GetSecretValue": onSecret(),
+	"GuardKeyring":   {body: func(l *heavyLab) string { return l.about(l.keyring(1)) }},
 	"ListSecrets":    {body: func(l *heavyLab) string { return l.about(l.keyring(20), "Limit", 1000) }},
 	"PutSecretValue": onSecret("Value", make([]byte, 64<<10)),
 	"UndeleteSecret": onSecret("VersionNumber", 1),

@@ -512,6 +512,7 @@ var calls = index([]row[Event]{
 	{Event{"kms.amazonaws.com", "GetParametersForImport"}, ReadsMetadata},
 	{Event{"kms.amazonaws.com", "GetPublicKey"}, ReadsMetadata},
 	{Event{"kms.amazonaws.com", "GetSecretValue"}, UsesKey | ReleasesPlaintext},
+	{Event{"kms.amazonaws.com", "GuardKeyring"}, RevokesRights},
 	{Event{"kms.amazonaws.com", "ImportKeyMaterial"}, Changes},
 	{Event{"kms.amazonaws.com", "ListAliases"}, ReadsMetadata},
 	{Event{"kms.amazonaws.com", "ListGrants"}, ReadsMetadata},

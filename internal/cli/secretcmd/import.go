@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/service/secrets"
 )
 
 // imported is a secret in a file, and the request that creates it.
@@ -102,7 +104,11 @@ func importAll(ctx context.Context, c *awsclient.Client, keyring string, all []i
 			made++
 			continue
 		case awsclient.IsCode(err, "AlreadyExistsException"):
-			if err = compare(ctx, c, keyring, s); err == nil {
+			err = compare(ctx, c, keyring, s)
+			if err != nil && strings.HasSuffix(err.Error(), secrets.Withheld) { // or a repeat could never succeed
+				err = terminal.Say(out, "%s: the ID is taken; values not compared. %s\n", s.SecretID, secrets.Withheld)
+			}
+			if err == nil {
 				there++
 				continue
 			}

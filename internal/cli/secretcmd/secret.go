@@ -25,7 +25,8 @@ import (
 // Command returns trent secret.
 func Command() *cobra.Command {
 	cmd := cli.Group("secret", "Manage the secrets of a keyring: the keys that clients fetch",
-		listCommand(), createCommand(), inspectCommand(), getCommand(), importCommand(), destroyCommand(), undeleteCommand())
+		listCommand(), createCommand(), inspectCommand(), getCommand(), importCommand(), destroyCommand(), undeleteCommand(),
+		guardCommand())
 	cmd.Long = cmd.Short + ". KEYRING is the ID, ARN or alias of a KMS key\n" +
 		"whose policy allows the actions secrets:…. The commands read the environment of the AWS CLI:\n" +
 		"AWS_ENDPOINT_URL_KMS, AWS_REGION, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN and AWS_CA_BUNDLE."
@@ -297,4 +298,15 @@ func undeleteCommand() *cobra.Command {
 	cmd.Flags().IntVar(&serial, "serial", 0, "which of several destroyed secrets with the ID; by default the newest")
 	cmd.Flags().BoolVar(&sharedNames, "allow-shared-names", false, "go on if another secret has taken one of its names")
 	return cmd
+}
+
+func guardCommand() *cobra.Command {
+	return command("guard KEYRING", "Make deleting an older keyring need secrets:DestroySecret too; this cannot be undone",
+		"trent secret guard alias/db",
+		func(ctx context.Context, c *awsclient.Client, in members, out io.Writer) error {
+			if err := c.KMS(ctx, "GuardKeyring", in, nil); err != nil {
+				return err
+			}
+			return terminal.Say(out, "Guarded. Deleting the key needs secrets:DestroySecret, which its key policy has to name.\n")
+		})
 }

@@ -55,6 +55,11 @@ func TestCommands(t *testing.T) {
 	run("1: the ID is taken by .*3: ValidationException.*1 imported.*error: 2 secrets not imported", "import",
 		file(`[{"SecretId":"1","Value":"dHdv"},{"SecretId":"3","Value":"dHdv","State":"x"},{"SecretId":"2","Value":"dHdv"}]`))
 	run(`error: .*unknown field "Name"`, "import", file(`[{"SecretId":"4","Value":"dHdv","Name":"n"}]`))
+	withheld := file(`[{"SecretId":"5","Value":"b25l","Attributes":[{"Name":"Sensitive","Type":"Boolean","Value":"true"}]}]`)
+	run("^1 imported", "import", withheld)
+	run("^5: .*not compared.*0 imported, 1 there already", "import", withheld)
+	run("error: AccessDeniedException.*sensitive", "get", "5")
+	run("^Guarded", "guard")
 	run("^b25l\n$", "get", "1")
 	run(`PreActive\ncreated +2023-11-14T22:13:20Z.*x-note = a\S+b \(Text\).*Length = 24 \(Integer\)\nversion 1`, "inspect", "1")
 	run("^ID [^\n]*\n1 [^\n]*\n"+id+"[^\n]*\n$", "list", "--name", "bucket, one")

@@ -69,9 +69,6 @@ func (c *call) get(ctx context.Context) error {
 	if c.in.Get(tagKeyWrappingSpecification).Present() {
 		return fail(featureNotSupported, "Keys cannot be wrapped.")
 	}
-	if extractable := o.get(attrExtractable); o.get(attrSensitive).Int() != 0 || extractable.Present() && extractable.Int() == 0 {
-		return fail(permissionDenied, "The object is sensitive or not extractable.")
-	}
 	value, _, err := c.keyring.Value(ctx, o.found, 0)
 	if err != nil {
 		return err

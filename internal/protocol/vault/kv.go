@@ -34,7 +34,7 @@ var kvRoutes = map[string]route{
 
 // The attributes that hold KV's metadata.
 const (
-	CASAttribute = "cas_required"
+	CASAttribute = secrets.AttrCASRequired
 	CustomPrefix = "custom_metadata:"
 )
 
@@ -89,10 +89,6 @@ func readConfig(x *exchange) (plan, error) {
 		_, err := x.keyring()
 		return object{"max_versions": 0, "cas_required": false, "delete_version_after": "0s"}, err
 	}}, nil
-}
-
-func casRequired(s *fsm.Secret) bool {
-	return slices.ContainsFunc(s.Attributes, func(a fsm.SecretAttribute) bool { return a.Name == CASAttribute && a.Value == "true" })
 }
 
 func customMetadata(s *fsm.Secret) any {
@@ -156,18 +152,19 @@ func writeData(x *exchange) (plan, error) {
 	cas, checked := options.number("cas")
 	x.params.fail(options.err())
 	return x.onSecret(secrets.PutSecretValue, true, func(ctx context.Context, k *secrets.Keyring, s *fsm.Secret) (any, error) {
-		switch {
-		case checked && cas != s.Current:
+		if checked && cas != s.Current {
 			return nil, invalid("check-and-set parameter did not match the current version")
-		case !checked && casRequired(s):
-			return nil, invalid("check-and-set parameter required for this call")
 		}
 		value := bytes.NewBuffer(x.keep(make([]byte, len(data)))[:0])
 		_ = json.Compact(value, data) // it is valid
 		v := &fsm.SecretVersion{Number: s.Current + 1, CreatedAt: x.r.Call.Millis()}
 		_, err := k.Commit(ctx, nil, secrets.Change{
 			Secret: *s, Add: []secrets.NewVersion{{Number: v.Number, Value: shape.NewSecret(value.Bytes())}},
+			Checked: checked,
 		})
+		if errors.Is(err, secrets.ErrUnchecked) {
+			return nil, invalid("check-and-set parameter required for this call")
+		}
 		return versionMetadata(s, v), err
 	})
 }
@@ -227,7 +224,7 @@ func readMetadata(x *exchange) (plan, error) {
 		}
 		return object{
 			"current_version": s.Current, "oldest_version": 0, "max_versions": 0, "delete_version_after": "0s",
-			"cas_required": casRequired(s), "custom_metadata": customMetadata(s), "versions": versions,
+			"cas_required": secrets.CASRequired(s), "custom_metadata": customMetadata(s), "versions": versions,
 			"created_time": timeOf(s.CreatedAt), "updated_time": timeOf(s.UpdatedAt),
 		}, nil
 	})

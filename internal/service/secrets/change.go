@@ -31,6 +31,8 @@ type Change struct {
 	Marks []fsm.VersionMark
 	// UniqueNames refuses a name that the secret gains and another live one has.
 	UniqueNames bool
+	// Checked says that the client has named the version that it expects, or the one that it adds.
+	Checked bool
 }
 
 // NewVersion is a value to be stored.
@@ -64,7 +66,7 @@ func (k *Keyring) Commit(ctx context.Context, output any, changes ...Change) ([]
 		}
 		body.Changes = append(body.Changes, c)
 	}
-	res, err := k.service.Propose(ctx, k.call, body, output)
+	res, err := k.service.Propose(ctx, k.call, k.guarding(body), output)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +127,7 @@ func (k *Keyring) prepare(ctx context.Context, c *Change) (fsm.SecretChange, err
 			return out, err
 		}
 	}
-	if err := cmp.Or(checkSecret(s), checkVersions(old, c), k.checkFree(old, s, c.UniqueNames)); err != nil {
+	if err := cmp.Or(checkSecret(s), checkVersions(old, c), checkCAS(old, c), k.checkFree(old, s, c.UniqueNames)); err != nil {
 		return out, err
 	}
 	last := old.Current

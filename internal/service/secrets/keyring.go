@@ -5,6 +5,7 @@
 // methods of [Of] while it performs. The package guarantees:
 //   - no method reads or changes a secret unless the call was allowed the action for that secret;
 //   - a value is read or stored only while the keyring is enabled, and that counts as its use;
+//   - a value that is sensitive or not extractable is released to nobody;
 //   - nothing is overwritten, and nothing is erased before a waiting period is over;
 //   - only [ErrNotFound] says that a secret does not exist: no refusal or outage does.
 package secrets
@@ -82,16 +83,21 @@ type Keyring struct {
 func Resolve(s *region.Service, c *region.Call, keyID string) (*Keyring, error) {
 	r := s.NewResolver(c, "", true, true)
 	t, err := r.Find(keyID)
-	if _, managed := errors.AsType[*region.ManagedKeyError](err); managed {
-		return nil, fault.New(fault.InvalidKeyUsageException, "An AWS managed key cannot hold secrets.")
-	}
 	if err != nil {
-		return nil, err
+		return nil, findError(err)
 	}
 	if t.Key != nil {
 		r.Resource(t.Account, t.ARN)
 	}
 	return &Keyring{s, c, t}, nil
+}
+
+// findError keeps the search for a keyring from making an AWS managed key.
+func findError(err error) error {
+	if _, managed := errors.AsType[*region.ManagedKeyError](err); managed {
+		return fault.New(fault.InvalidKeyUsageException, "An AWS managed key cannot hold secrets.")
+	}
+	return err
 }
 
 // Of returns the keyring of a call that was allowed all that it needs.
@@ -176,13 +182,17 @@ func (k *Keyring) allowed(id string, actions ...Action) error {
 			a != ListSecrets && secretOf(t) != id[:min(len(id), fsm.MaxSecretID+1)] || len(actions) > 0 && !slices.Contains(actions, a) {
 			continue
 		}
-		if !t.Key.HoldsSecrets() {
-			return fault.New(fault.InvalidKeyUsageException,
-				"%s cannot hold secrets. A keyring is a single-Region, symmetric customer managed key with the origin AWS_KMS.", t.ARN)
-		}
-		return nil
+		return k.suitable()
 	}
 	return fault.Internal(fmt.Errorf("the operation %s has not asked for %v on the secret", c.Operation, actions))
+}
+
+func (k *Keyring) suitable() error {
+	if !k.target.Key.HoldsSecrets() {
+		return fault.New(fault.InvalidKeyUsageException,
+			"%s cannot hold secrets. A keyring is a single-Region, symmetric customer managed key with the origin AWS_KMS.", k.ARN())
+	}
+	return nil
 }
 
 func (k *Keyring) usable() error {
@@ -247,6 +257,9 @@ func (k *Keyring) Value(ctx context.Context, s *fsm.Secret, number int64) (value
 	}
 	if s.EraseAt != 0 || v.EraseAt != 0 || v.DeletedAt != 0 && v.DeletedAt <= k.call.Millis() {
 		return value, nil, notFound("Version %d of the secret %q is deleted.", v.Number, s.ID)
+	}
+	if action == GetSecretValue && withheld(s) {
+		return value, nil, fault.Denied(Withheld)
 	}
 	if value, err = k.service.OpenValue(ctx, k.call, k.target.Key, s.ID, v); err != nil {
 		return value, nil, err

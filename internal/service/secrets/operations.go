@@ -176,6 +176,7 @@ func Put(s *region.Service, ctx context.Context, c *region.Call, in *PutInput) (
 	out := &VersionOutput{secret.ID, cmp.Or(int64(in.VersionNumber.Value), secret.Current+1)}
 	made, err := k.Commit(ctx, out, Change{
 		Secret: *secret, Add: []NewVersion{{Number: out.VersionNumber, Value: in.Value, CreatedAt: millis(in.CreationDate)}},
+		Checked: in.CheckAndSet.Set || in.VersionNumber.Set,
 	})
 	if err != nil {
 		return nil, err
