@@ -47,6 +47,7 @@ type Config struct {
 	MaxStuck int
 
 	// CallTimeout bounds one call of a Module or Key method, in addition to its context. DefaultCallTimeout if zero.
+	// A call that SoftHSM2 keeps waiting behind an RSA generation gets GenerateTimeout on top.
 	CallTimeout time.Duration
 	// GenerateTimeout replaces it for the generation of key pairs, which takes seconds for RSA-4096. DefaultGenerateTimeout if zero.
 	GenerateTimeout time.Duration

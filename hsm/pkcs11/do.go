@@ -1,6 +1,7 @@
 package pkcs11
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,21 +27,22 @@ func do[T any](ctx context.Context, m *Module, f func(*lease) (T, error)) (T, er
 }
 
 func doWithin[T any](ctx context.Context, m *Module, limit time.Duration, f func(*lease) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	v, next, err := once(ctx, m, limit, f)
+	v, next, err := once(limited, ctx, m, limit, f)
 	if next == reborn {
-		m.lib.settle(ctx)
+		m.lib.settle(limited)
 	}
-	if next != final && ctx.Err() == nil {
-		v, _, err = once(ctx, m, limit, f)
+	if next != final && limited.Err() == nil {
+		v, _, err = once(limited, ctx, m, limit, f)
 	}
 	return v, public(err)
 }
 
-// once makes one attempt.
-func once[T any](ctx context.Context, m *Module, limit time.Duration, f func(*lease) (T, error)) (T, verdict, error) {
+// once makes one attempt. ctx is the caller's context, shortened to the limit.
+func once[T any](ctx, caller context.Context, m *Module, limit time.Duration, f func(*lease) (T, error)) (T, verdict, error) {
 	var zero T
+	before := m.lib.rsaEvents.Load()
 	if err := ctx.Err(); err != nil {
 		return zero, final, unavailable(err) // otherwise a call that nobody waits for might take effect
 	}
@@ -71,11 +73,21 @@ func once[T any](ctx context.Context, m *Module, limit time.Duration, f func(*le
 		return o.value, o.next, o.err
 	case <-ctx.Done():
 	}
+	// Time spent behind the generation of an RSA key says nothing about this call or the token.
+	if caller.Err() == nil && limit < m.cfg.GenerateTimeout && m.lib.generatedSince(before) {
+		r.extend(m.cfg.GenerateTimeout)
+		select {
+		case o := <-done:
+			return o.value, o.next, o.err
+		case <-caller.Done():
+		case <-time.After(m.cfg.GenerateTimeout):
+		}
+	}
 	if !r.abandon() {
 		o := <-done
 		return o.value, o.next, o.err
 	}
-	return zero, final, unavailable(fmt.Errorf("no answer from the token: %w", ctx.Err()))
+	return zero, final, unavailable(fmt.Errorf("no answer from the token: %w", cmp.Or(caller.Err(), ctx.Err())))
 }
 
 type outcome[T any] struct {

@@ -121,7 +121,7 @@ func (l *lease) decryptHere(h oaepHash, private pkcs11.ObjectHandle, ciphertext 
 // and for being broken: one that decrypts what was just encrypted for it is not. All that is wrong with a ciphertext
 // takes the same way here.
 func (k *key) blame(l *lease, h oaepHash, private pkcs11.ObjectHandle, cause error) error {
-	if l.conn.answers(l.ck) != nil {
+	if sessionLost(cause) || l.conn.answers(l.ck) != nil {
 		return cause
 	}
 	public, err := k.publicHandle(l)

@@ -54,6 +54,26 @@ func classify(code pkcs11.Error) class {
 	return classCall
 }
 
+// doubtful reports whether a failure may come from the token's condition at that moment. Tokens use
+// the same return values for refusals, so such a failure proves a lack only if it repeats.
+func doubtful(err error) bool {
+	code, ok := errors.AsType[pkcs11.Error](err)
+	return ok && classify(code) != classCall && classify(code) != classUnsupported
+}
+
+// confirmed makes a call, and once more if its failure is doubtful.
+func confirmed(call func() error) error {
+	if err := call(); !doubtful(err) {
+		return err
+	}
+	return call()
+}
+
+// sessionLost reports whether a call failed because its session is gone, which no input can cause.
+func sessionLost(err error) bool {
+	return isCode(err, pkcs11.CKR_SESSION_HANDLE_INVALID, pkcs11.CKR_SESSION_CLOSED)
+}
+
 // sentinels are the errors that already tell the caller of a Module what it needs to know.
 var sentinels = []error{
 	hsm.ErrUnsupported, hsm.ErrUnavailable, hsm.ErrIntegrity, hsm.ErrNoDomain, hsm.ErrDomainExists,

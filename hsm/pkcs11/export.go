@@ -237,6 +237,9 @@ func (l *lease) importDomainFrom(id hsm.DomainID, export hsm.DomainExport, p tra
 
 // foreign returns errForeign for an unwrapping that the token refused, if the token still works with the pair.
 func (l *lease) foreign(err error, p transportPair) error {
+	if sessionLost(err) {
+		return err
+	}
 	if err := l.conn.answers(l.ck); err != nil {
 		return err
 	}

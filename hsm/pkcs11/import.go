@@ -168,7 +168,7 @@ func (j *importing) ephemeral(block []byte) (pkcs11.ObjectHandle, error) {
 // blame finds out why the token did not unwrap the material: tokens return the same error for wrong padding, for a PrivateKeyInfo that they
 // cannot read, and for a fault of their own.
 func (j *importing) blame(block, rest []byte, cause error) error {
-	if told(cause) {
+	if told(cause) || sessionLost(cause) {
 		return cause
 	}
 	if err := j.conn.answers(j.ck); err != nil {
@@ -282,6 +282,9 @@ func (j *importing) checkRSA(o pkcs11.ObjectHandle) (*publicKey, error) {
 
 // unusable distinguishes a key that the token cannot use from a token that is gone.
 func (j *importing) unusable(err error) error {
+	if sessionLost(err) {
+		return err
+	}
 	if gone := j.conn.answers(j.ck); gone != nil {
 		return gone
 	}

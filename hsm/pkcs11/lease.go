@@ -17,6 +17,8 @@ type lease struct {
 	spoiled bool
 	// renewed counts the sessions that were replaced.
 	renewed int
+	// watch, if set, is told the outcome of each call.
+	watch func(call string, err error)
 }
 
 // refresh replaces a spoiled session. The old session's objects are gone.
@@ -26,6 +28,7 @@ func (l *lease) refresh() error {
 	}
 	s, err := l.m.takeSession(l.conn)
 	if err != nil {
+		l.note("C_OpenSession", err)
 		return err
 	}
 	l.m.returnSession(l.conn, l.session, true)
@@ -34,8 +37,15 @@ func (l *lease) refresh() error {
 	return nil
 }
 
+func (l *lease) note(call string, err error) {
+	if l.watch != nil {
+		l.watch(call, err)
+	}
+}
+
 // spoil notes that err came out of a call on the session, and names the call.
 func (l *lease) spoil(call string, err error) error {
+	l.note(call, err)
 	if err == nil {
 		return nil
 	}
@@ -205,6 +215,10 @@ func (l *lease) generate(s pkcs11.SessionHandle, m []*pkcs11.Mechanism, template
 func (l *lease) generatePair(s pkcs11.SessionHandle, m []*pkcs11.Mechanism, public, private attrs) (pub, priv pkcs11.ObjectHandle, err error) {
 	public, private = l.m.spokenPair(m[0].Mechanism, public, private)
 	err = l.m.lib.exclusively(func() error {
+		if l.m.lib.objects != nil && m[0].Mechanism == pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN {
+			l.m.lib.rsaEvents.Add(1)
+			defer l.m.lib.rsaEvents.Add(1)
+		}
 		pub, priv, err = l.ck.GenerateKeyPair(s, m, public, private)
 		return err
 	})
@@ -235,6 +249,7 @@ func (l *lease) made(s pkcs11.SessionHandle, call string, err error) error {
 	if s == l.session {
 		return l.spoil(call, err)
 	}
+	l.note(call, err)
 	return failed(call, err)
 }
 

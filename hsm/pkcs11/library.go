@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/miekg/pkcs11"
@@ -28,6 +29,8 @@ type Library struct {
 	// objects is held while objects and sessions are created, destroyed or searched for, if the library cannot do that in parallel; otherwise
 	// it is nil.
 	objects chan struct{}
+	// rsaEvents counts the beginnings and the ends of RSA generations that hold objects.
+	rsaEvents atomic.Uint64
 	// admin is held by Open, Close and recovery while the set of open modules or the generation changes. It is a channel because its holder
 	// may hang inside the library.
 	admin chan struct{}
@@ -108,6 +111,12 @@ func (l *Library) exclusively(f func() error) error {
 		defer func() { <-l.objects }()
 	}
 	return f()
+}
+
+// generatedSince reports whether an RSA generation has kept other calls waiting since rsaEvents
+// had the given value.
+func (l *Library) generatedSince(before uint64) bool {
+	return before%2 == 1 || l.rsaEvents.Load() != before
 }
 
 // Open opens a token. cfg.Module is ignored. The module does not close the Library.

@@ -159,7 +159,7 @@ func (m *Module) Health(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.CallTimeout)
 	defer cancel()
-	_, _, err := once(ctx, m, m.cfg.CallTimeout, func(l *lease) (struct{}, error) {
+	_, _, err := once(ctx, ctx, m, m.cfg.CallTimeout, func(l *lease) (struct{}, error) {
 		if err := l.conn.answers(l.ck); err != nil {
 			return struct{}{}, err
 		}

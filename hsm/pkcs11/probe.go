@@ -7,6 +7,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/miekg/pkcs11"
 
@@ -22,22 +24,7 @@ func (m *Module) probe(ctx context.Context) (*profile, error) {
 	if p := m.lib.knownProfile(key); p != nil {
 		return p, nil
 	}
-	if err := ctx.Err(); err != nil {
-		return nil, unavailable(err)
-	}
-	p, err := doWithin(ctx, m, m.cfg.OpenTimeout, func(l *lease) (*profile, error) {
-		owner, err := m.takeSession(l.conn)
-		if err != nil {
-			return nil, err
-		}
-		defer m.returnSession(l.conn, owner, true) // that also destroys its objects
-		t := &trial{lease: l, scratch: l.scratch(), owner: owner, p: newProfile()}
-		defer t.drop()
-		if err := t.run(); err != nil {
-			return nil, err
-		}
-		return t.p, nil
-	})
+	p, err := m.steadyProfile(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("pkcs11: trying what the %s can do: %w", m.cfg.tokenName(), err)
 	}
@@ -49,6 +36,46 @@ func (m *Module) probe(ctx context.Context) (*profile, error) {
 		m.log.Debug("pkcs11: the token lacks a mechanism", "token", m.cfg.tokenName(), "what", text)
 	}
 	return p, nil
+}
+
+// maxTrials lets two trials be disturbed before two others agree.
+const maxTrials = 4
+
+// steadyProfile repeats the trial until it meets no doubtful failure, or the same ones as before.
+// Otherwise a token that was busy for one call would lack a mechanism until the process ends.
+func (m *Module) steadyProfile(ctx context.Context) (*profile, error) {
+	var seen []string
+	for range maxTrials {
+		t, err := doWithin(ctx, m, m.cfg.OpenTimeout, runTrial)
+		if err != nil {
+			return nil, err
+		}
+		doubts := strings.Join(t.doubts, ", ")
+		if doubts == "" || slices.Contains(seen, doubts) {
+			return t.p, t.refusal
+		}
+		seen = append(seen, doubts)
+	}
+	return nil, unavailable(fmt.Errorf("other calls fail each time, last %s: check the HSM, and start again", seen[len(seen)-1]))
+}
+
+// runTrial makes all trials once.
+func runTrial(l *lease) (*trial, error) {
+	owner, err := l.m.takeSession(l.conn)
+	if err != nil {
+		return nil, err
+	}
+	defer l.m.returnSession(l.conn, owner, true) // that also destroys its objects
+	t := &trial{lease: l, scratch: l.scratch(), owner: owner, p: newProfile()}
+	defer t.drop()
+	l.watch = t.noteCall
+	err = t.run()
+	l.watch = nil
+	if errors.Is(err, hsm.ErrUnsupported) {
+		t.refusal = err
+		return t, nil
+	}
+	return t, err
 }
 
 func newProfile() *profile {
@@ -70,6 +97,17 @@ type trial struct {
 	kek         pkcs11.ObjectHandle // AES, wraps and unwraps
 	rsa         rsaPair             // of all RSA trials
 	findsPublic map[hsm.KeyType]bool
+
+	calls   int      // made so far
+	doubts  []string // the doubtful failures among them
+	refusal error    // why the token cannot run a node
+}
+
+func (t *trial) noteCall(call string, err error) {
+	t.calls++
+	if doubtful(err) {
+		t.doubts = append(t.doubts, fmt.Sprintf("call %d (%s: %v)", t.calls, call, err))
+	}
 }
 
 // run makes all trials. A token that lacks what everything else needs is an error; any other failure is noted as missing.

@@ -10,6 +10,7 @@ import (
 	"encoding/asn1"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -211,8 +212,9 @@ func (t *trial) tryEdDSA(alg hsm.Algorithm, private, public pkcs11.ObjectHandle,
 func (t *trial) tryMLDSA() error {
 	var lacking []string
 	var why error
-	for kt, params := range map[hsm.KeyType]mldsa.Parameters{hsm.MLDSA44: mldsa.MLDSA44(), hsm.MLDSA65: mldsa.MLDSA65(), hsm.MLDSA87: mldsa.MLDSA87()} {
-		err := t.tryMLDSAWith(kt, params)
+	sets := map[hsm.KeyType]mldsa.Parameters{hsm.MLDSA44: mldsa.MLDSA44(), hsm.MLDSA65: mldsa.MLDSA65(), hsm.MLDSA87: mldsa.MLDSA87()}
+	for _, kt := range slices.Sorted(maps.Keys(sets)) { // each trial makes its calls in the same order
+		err := t.tryMLDSAWith(kt, sets[kt])
 		if err == nil {
 			t.can(kt, hsm.UseSign, hsm.MLDSAPure)
 			continue
@@ -222,7 +224,6 @@ func (t *trial) tryMLDSA() error {
 			return err
 		}
 	}
-	slices.Sort(lacking)
 	if why != nil {
 		return t.miss(strings.Join(lacking, ", ")+" keys", why)
 	}

@@ -59,7 +59,7 @@ func (t *trial) tryRSA() error {
 func (t *trial) rsaSizes() (types []hsm.KeyType, err error) {
 	info, err := t.ck.GetMechanismInfo(t.conn.slot, mech(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN, nil))
 	if err != nil {
-		return nil, t.miss("RSA keys", failed("C_GetMechanismInfo", err))
+		return nil, t.miss("RSA keys", t.spoil("C_GetMechanismInfo", err))
 	}
 	most := info.MaxKeySize
 	if most < 1024 {

@@ -47,6 +47,13 @@ func newRun(m *Module, limit time.Duration) *run {
 	return r
 }
 
+// extend gives the call a new limit from now on, unless it counts as hanging already.
+func (r *run) extend(limit time.Duration) {
+	if r.timer.Stop() {
+		r.timer.Reset(limit + limit/4)
+	}
+}
+
 // set adds a bit and returns the state before.
 func (r *run) set(bit int32) int32 { return r.state.Or(bit) }
 

@@ -88,9 +88,12 @@ func (s *Session) GenerateRSAKey(label string) error {
 
 func (s *Session) generateRSA(in pkcs11.SessionHandle, label string, onToken bool, bits int) (public, private pkcs11.ObjectHandle, err error) {
 	both := attrs{}.with(pkcs11.CKA_TOKEN, onToken).with(pkcs11.CKA_LABEL, label).with(pkcs11.CKA_ID, randomBytes(pairIDSize))
-	public, private, err = s.lib.ck.GenerateKeyPair(in, mech(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN, nil),
-		both.with(pkcs11.CKA_ENCRYPT, true).with(pkcs11.CKA_MODULUS_BITS, bits).with(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
-		both.flags(true, pkcs11.CKA_PRIVATE, pkcs11.CKA_SENSITIVE, pkcs11.CKA_DECRYPT).flags(false, pkcs11.CKA_EXTRACTABLE))
+	err = confirmed(func() error {
+		public, private, err = s.lib.ck.GenerateKeyPair(in, mech(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN, nil),
+			both.with(pkcs11.CKA_ENCRYPT, true).with(pkcs11.CKA_MODULUS_BITS, bits).with(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
+			both.flags(true, pkcs11.CKA_PRIVATE, pkcs11.CKA_SENSITIVE, pkcs11.CKA_DECRYPT).flags(false, pkcs11.CKA_EXTRACTABLE))
+		return err
+	})
 	return public, private, failed("C_GenerateKeyPair", err)
 }
 
@@ -105,7 +108,11 @@ func (s *Session) find(template attrs) ([]pkcs11.ObjectHandle, error) {
 
 // public returns nil if the object does not show a public key.
 func (s *Session) public(o pkcs11.ObjectHandle) *rsa.PublicKey {
-	a, err := s.lib.ck.GetAttributeValue(s.handle, o, attrs{}.with(pkcs11.CKA_MODULUS, nil).with(pkcs11.CKA_PUBLIC_EXPONENT, nil))
+	var a []*pkcs11.Attribute
+	err := confirmed(func() (err error) {
+		a, err = s.lib.ck.GetAttributeValue(s.handle, o, attrs{}.with(pkcs11.CKA_MODULUS, nil).with(pkcs11.CKA_PUBLIC_EXPONENT, nil))
+		return err
+	})
 	if err != nil {
 		return nil
 	}
@@ -133,9 +140,15 @@ func (k *sessionKey) Decrypt(_ io.Reader, ciphertext []byte, opts crypto.Decrypt
 	if o.Hash == crypto.SHA1 {
 		h = oaepSHA1
 	}
-	if err := k.s.lib.ck.DecryptInit(k.s.handle, h.mechanism(), k.handle); err != nil {
-		return nil, failed("C_DecryptInit", err)
-	}
-	plaintext, err := k.s.lib.ck.Decrypt(k.s.handle, ciphertext)
-	return plaintext, failed("C_Decrypt", err)
+	// Callers take a failure for the lack of the hash, and a new seal then uses SHA-1 for good.
+	var plaintext []byte
+	err := confirmed(func() error {
+		err := k.s.lib.ck.DecryptInit(k.s.handle, h.mechanism(), k.handle)
+		if err != nil {
+			return failed("C_DecryptInit", err)
+		}
+		plaintext, err = k.s.lib.ck.Decrypt(k.s.handle, ciphertext)
+		return failed("C_Decrypt", err)
+	})
+	return plaintext, err
 }
