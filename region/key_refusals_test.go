@@ -27,6 +27,13 @@ func (m modestHSM) Transport(context.Context) (hsm.TransportKey, error) {
 	return hsm.TransportKey{Mechanism: m.transport}, nil
 }
 
+// busyHSM does not get to its transport key in time.
+type busyHSM struct{ modestHSM }
+
+func (busyHSM) Transport(context.Context) (hsm.TransportKey, error) {
+	return hsm.TransportKey{}, hsm.ErrUnavailable
+}
+
 // TestRefusalsOfKeyOperations: each reason alone is enough, and has its own error.
 func TestRefusalsOfKeyOperations(t *testing.T) {
 	l, s, ctx := newStillLab(t)
@@ -134,6 +141,8 @@ func TestRefusalsOfKeyOperations(t *testing.T) {
 		l.same(sure(s.regionMechanism(ctx)), m)
 		s.cfg.HSM = modestHSM{l.hsm, can, hsm.WrapOAEPSHA256}
 		l.is(only(s.EnsureRegionKeys(ctx)), hsm.ErrUnsupported)
+		s.cfg.HSM = busyHSM{modestHSM{l.hsm, can, hsm.WrapOAEPSHA1}}
+		l.is(only(s.EnsureRegionKeys(ctx)), hsm.ErrUnavailable)
 	}
 	replica := &Question{Account: labAccount, Spec: k.Spec, Usage: k.Usage}
 	for _, err := range []error{only(s.NewMaterial(ctx, st, k)), third(s.PlanReplica(c, replica))} {

@@ -79,7 +79,11 @@ func (s *Service) regionMechanism(ctx context.Context) (hsm.WrapMechanism, error
 		}
 		if m == hsm.WrapRSAAESKWSHA1 || m == hsm.WrapOAEPSHA1 {
 			// The module is asked only here, since one that has no transport key yet makes one for the answer.
-			if own, err := s.cfg.HSM.Transport(ctx); err != nil || own.Mechanism != hsm.WrapOAEPSHA1 {
+			own, err := TransportKey(ctx, s.cfg.HSM)
+			if err != nil {
+				return 0, fmt.Errorf("transport key of the HSM: %w", err)
+			}
+			if own.Mechanism != hsm.WrapOAEPSHA1 {
 				break
 			}
 		}

@@ -110,7 +110,7 @@ func (m *Members) rotate(ctx context.Context, in RotationRequest) (plan Rotation
 		}
 	}
 	if added != nil {
-		m.chooseMechanism(ctx, st, added)
+		added.Mechanism = uint8(m.wrapMechanism(hsm.WrapOAEPSHA256))
 	}
 	plan = m.planRotation(ctx, st, &in, added)
 	if len(plan.Blocked) > 0 || in.DryRun {

@@ -95,7 +95,7 @@ func TestFailuresOfTheHSM(t *testing.T) {
 			err = first.Members.RemoveRecoveryKey(ctx, info.Name)
 		}
 		return err
-	}, "ExportDomain 1") // it only asks whether the HSM can
+	})
 
 	failEach(t, module, "looking for domain keys", func() error { return first.Members.ImportDomains(ctx) })
 	failEach(t, module, "what a node keeps", func() error {

@@ -185,9 +185,15 @@ func (m *Members) unwrappable(ctx context.Context, st *fsm.State) string {
 // names. An HSM that lacks that one uses SHA-1 if its operator allows it; the receiver imports the
 // result only if its own operator does too.
 func (m *Members) exportDomain(ctx context.Context, id string, to hsm.TransportKey) ([]byte, error) {
-	module := m.service.HSM()
-	if caps := module.Capabilities(); !caps.CanTransport(to.Mechanism) && caps.CanTransport(hsm.WrapOAEPSHA1) {
-		to.Mechanism = hsm.WrapOAEPSHA1
+	to.Mechanism = m.wrapMechanism(to.Mechanism)
+	return m.service.HSM().ExportDomain(ctx, hsm.DomainID(id), to)
+}
+
+// wrapMechanism returns the wanted mechanism, or OAEP with SHA-1 if the HSM has only that and its
+// operator allows it. It makes no call of the HSM, whose failure could be mistaken for a lack.
+func (m *Members) wrapMechanism(wanted hsm.WrapMechanism) hsm.WrapMechanism {
+	if caps := m.service.HSM().Capabilities(); !caps.CanTransport(wanted) && caps.CanTransport(hsm.WrapOAEPSHA1) {
+		return hsm.WrapOAEPSHA1
 	}
-	return module.ExportDomain(ctx, hsm.DomainID(id), to)
+	return wanted
 }

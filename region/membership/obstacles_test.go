@@ -21,11 +21,25 @@ import (
 // onlySHA1 is an HSM that wraps by no better mechanism.
 type onlySHA1 struct{ hsm.Module }
 
-func (onlySHA1) ExportDomain(_ context.Context, _ hsm.DomainID, to hsm.TransportKey) ([]byte, error) {
+func (m onlySHA1) Capabilities() hsm.Capabilities {
+	caps := m.Module.Capabilities()
+	caps.Transport = []hsm.WrapMechanism{hsm.WrapOAEPSHA1}
+	return caps
+}
+
+func (m onlySHA1) ExportDomain(ctx context.Context, id hsm.DomainID, to hsm.TransportKey) ([]byte, error) {
 	if to.Mechanism != hsm.WrapOAEPSHA1 {
 		return nil, hsm.ErrUnsupported
 	}
-	return []byte("wrapped"), nil
+	to.Mechanism = hsm.WrapOAEPSHA256
+	return m.Module.ExportDomain(ctx, id, to)
+}
+
+// noTransport is an HSM like onlySHA1 whose operator has not allowed SHA-1.
+type noTransport struct{ onlySHA1 }
+
+func (noTransport) Capabilities() hsm.Capabilities {
+	return hsm.Capabilities{Transport: []hsm.WrapMechanism{}}
 }
 
 // TestObstaclesToRotation: a modest HSM, a node without a transport key, and a rotation that has to wait and says why.
@@ -37,6 +51,8 @@ func TestObstaclesToRotation(t *testing.T) {
 	}
 	sharing, modest := with(shared{n.Module}), with(onlySHA1{n.Module})
 	s.must(testutil.ErrOf(membership.KeepPlace(sharing, ctx)))
+	s.refuses("allow_oaep_sha1_transport", testutil.ErrOf(with(noTransport{onlySHA1{n.Module}}).AddRecoveryKey(ctx, s.publicKey())))
+	s.needs(func() error { return testutil.ErrOf(modest.AddRecoveryKey(ctx, s.publicKey())) }, "ExportDomain")
 	info, err := modest.AddRecoveryKey(ctx, s.publicKey())
 	s.must(err)
 	s.is("true", s.State().RecoveryKey(info.Name).Mechanism == uint8(hsm.WrapOAEPSHA1))

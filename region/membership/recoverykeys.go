@@ -48,23 +48,6 @@ func recoveryTransport(k *fsm.RecoveryKey) hsm.TransportKey {
 	return hsm.TransportKey{SPKI: k.Public, Mechanism: hsm.WrapMechanism(k.Mechanism)}
 }
 
-// chooseMechanism chooses OAEP with SHA-1 for a recovery key if the HSM supports nothing better and the operator allows it.
-func (m *Members) chooseMechanism(ctx context.Context, st *fsm.State, k *fsm.RecoveryKey) {
-	d := st.ActiveDomainKey()
-	if d == nil {
-		return
-	}
-	module := m.service.HSM()
-	if _, err := module.ExportDomain(ctx, hsm.DomainID(d.ID), recoveryTransport(k)); !errors.Is(err, hsm.ErrUnsupported) {
-		return
-	}
-	weaker := *k
-	weaker.Mechanism = uint8(hsm.WrapOAEPSHA1)
-	if _, err := module.ExportDomain(ctx, hsm.DomainID(d.ID), recoveryTransport(&weaker)); err == nil {
-		*k = weaker
-	}
-}
-
 // AddRecoveryKey registers the public half of a recovery key: every domain key version is wrapped for it from now on.
 func (m *Members) AddRecoveryKey(ctx context.Context, spki []byte) (info RecoveryKeyInfo, err error) {
 	return info, m.atLeader(ctx, methodAddRecovery, spki, &info)
@@ -115,11 +98,11 @@ func (m *Members) addRecovery(ctx context.Context, spki []byte) (info RecoveryKe
 	if st.DomainRotation().Active() {
 		return info, errors.New("a rotation of the domain key is under way; register the recovery key afterwards")
 	}
-	m.chooseMechanism(ctx, st, k)
+	k.Mechanism = uint8(m.wrapMechanism(hsm.WrapOAEPSHA256))
 	body := &fsm.PutRecoveryKey{RecoveryKey: *k}
 	for d := range st.DomainKeys() {
 		blob, err := m.service.HSM().ExportDomain(ctx, hsm.DomainID(d.ID), recoveryTransport(k))
-		if errors.Is(err, hsm.ErrUnsupported) {
+		if errors.Is(err, hsm.ErrUnsupported) && !m.service.HSM().Capabilities().CanTransport(hsm.WrapMechanism(k.Mechanism)) {
 			err = fmt.Errorf("%w; if it supports OAEP with SHA-1, allow_oaep_sha1_transport permits that for the domain key", err)
 		}
 		if err != nil {

@@ -155,7 +155,8 @@ func TestRotationStepByStep(t *testing.T) {
 	s.refuses("not a public key", rotate(membership.RotationRequest{RecoveryKey: []byte{1}}))
 	s.refuses("no domain key version is to be destroyed", s.call("n1", "destroy-domain-keys", nil))
 	s.module.Inject(hsmtest.Fault{Method: "ExportDomain", Err: hsm.ErrUnsupported})
-	s.refuses("allow_oaep_sha1_transport", testutil.ErrOf(m.AddRecoveryKey(ctx, old)))
+	// No advice: this HSM has the mechanism, and refuses for another reason.
+	s.is("wrap domain key version 1 for the recovery key: "+hsm.ErrUnsupported.Error(), testutil.ErrOf(m.AddRecoveryKey(ctx, old)))
 	s.module.Heal()
 	s.sweep(func() error { return testutil.ErrOf(m.AddRecoveryKey(ctx, old)) })
 	s.must(rotate(membership.RotationRequest{RecoveryKey: old}))
