@@ -29,6 +29,8 @@ type exchange struct {
 	sig      sigv4.Request
 	bodyHash [sha256.Size]byte
 	passed   *passedAnswer // of the region that the request was forwarded to
+	// regional says that the operation differs by region, although it is not signed for KMS.
+	regional bool
 }
 
 // client describes where the request came from.

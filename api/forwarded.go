@@ -18,6 +18,7 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/base/effect"
+	"github.com/trentkms/trent/internal/request/compose"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
@@ -42,6 +43,10 @@ type forwardedRequest struct {
 	TLS    *forwardedTLS       `json:"tls,omitempty"`
 	Via    forwardedDoor       `json:"via"`
 	Act    *region.IdentityAct `json:"act,omitempty"` // of an operator; then the other fields are empty
+	// Step is set for a part of a composed operation. PartOf and the signed request are those of the
+	// whole.
+	Step   *compose.Step `json:"step,omitempty"`
+	PartOf string        `json:"partOf,omitempty"`
 }
 
 type forwardedTLS struct {
@@ -97,7 +102,7 @@ func (f *forwardedRequest) request(longest int) (*http.Request, *Endpoint, error
 }
 
 // forward lets the home decide a request.
-func (x *queryExchange) forward(ctx context.Context, r *pipeline.Request, home *fsm.HomeRegion) error {
+func (x *queryExchange) forward(ctx context.Context, r *pipeline.Request, home *fsm.HomeRegion, f *forwardedRequest) error {
 	if r.Client.Follower != "" {
 		return fault.Unavailable(errors.New("the region is not the home of identities any more"))
 	}
@@ -114,7 +119,7 @@ func (x *queryExchange) forward(ctx context.Context, r *pipeline.Request, home *
 		return err
 	}
 	defer release()
-	b, err := json.Marshal(x.forwarded(r))
+	b, err := json.Marshal(f)
 	if err != nil {
 		return fault.Internal(err)
 	}
@@ -165,6 +170,9 @@ func (s *Server) decideForwarded(ctx context.Context, from string, request []byt
 	}
 	if f.Act != nil {
 		return s.service.PerformAct(ctx, from, f.RequestID, f.Act)
+	}
+	if f.Step != nil {
+		return s.decideStep(ctx, from, &f)
 	}
 	r, via, err := f.request(maxForm)
 	if err != nil {

@@ -23,7 +23,7 @@ func (x *exchange) elsewhere(r *pipeline.Request) string {
 		return ""
 	}
 	name := x.sig.Scope().Region
-	if name == x.srv.service.Region() || x.sig.Scope().Service != signedService && name == globalRegion {
+	if name == x.srv.service.Region() || x.sig.Scope().Service != signedService && !x.regional && name == globalRegion {
 		return ""
 	}
 	if o := x.srv.service.State().OtherRegion(name); o == nil || o.State != fsm.RegionFederated {

@@ -160,7 +160,7 @@ func (x *queryExchange) Resolve(ctx context.Context, r *pipeline.Request) error 
 		return err
 	}
 	if home := c.State.Home(); home != nil && x.op.Write {
-		return x.forward(ctx, r, home)
+		return x.forward(ctx, r, home, x.forwarded(r))
 	}
 	if x.op.Write && x.remembered(c, x.op.Effects) {
 		return r.Answered(x.op.Again(ctx, x.srv.service, c, x.in))

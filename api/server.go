@@ -226,6 +226,10 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, via *Endpoint) {
 		unknownPath(w, r)
 		return
 	}
+	if x := s.composedOf(w, r, via); x != nil {
+		x.serve(x)
+		return
+	}
 	if other := s.jsonServiceOf(r); other != nil {
 		x := &jsonExchange{exchange: exchange{srv: s, via: via, w: w, r: r}, api: other}
 		x.serve(x)

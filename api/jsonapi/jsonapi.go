@@ -7,6 +7,7 @@ import (
 
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/internal/base/effect"
+	"github.com/trentkms/trent/internal/request/compose"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )
@@ -58,6 +59,8 @@ type Operation struct {
 	Do func(ctx context.Context, c *region.Call, in any) (out any, err error)
 	// Change is called instead of Do if it is set. Its output has no shape, and is written by encoding/json.
 	Change func(ctx context.Context, kms KMS, in any) (out any, err error)
+	// Compose is called instead of Do if it is set, for an operation that is made of others.
+	Compose func(ctx context.Context, parts compose.Parts, c *region.Call, in any) (out any, err error)
 }
 
 // With declares the operation's effects, and returns the operation.
