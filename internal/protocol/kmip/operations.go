@@ -3,10 +3,8 @@ package kmip
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/trentkms/trent/api/audit"
-	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/protocol/kmip/ttlv"
 	"github.com/trentkms/trent/internal/request/pipeline"
@@ -109,12 +107,12 @@ func (c *call) Resolve(_ context.Context, r *pipeline.Request) (err error) {
 	if c.op.needs == "" && c.op.makes == 0 {
 		return nil
 	}
-	tags := r.Call.Caller.Standing.Identity.Tags
-	at := slices.IndexFunc(tags, func(t fsm.Tag) bool { return t.Key == KeyringTag })
-	if at < 0 {
-		return fail(permissionDenied, "The user %s has no tag %s, which names its keyring.", r.Call.Caller.ARN, KeyringTag)
+	tag := KeyringIn(r.Call.Caller.Standing.Identity.Tags, c.cfg.Service.Region())
+	if tag.Value == "" {
+		return fail(permissionDenied, "The user %s has no tag %s, which names its keyring.", r.Call.Caller.ARN, tag.Key)
 	}
-	if c.keyring, err = secrets.Resolve(c.cfg.Service, &r.Call, tags[at].Value); err != nil {
+	c.keyring, err = secrets.Resolve(c.cfg.Service, &r.Call, tag.Value)
+	if err != nil {
 		return err
 	}
 	if c.op.needs != "" && c.op.needs != secrets.ListSecrets {

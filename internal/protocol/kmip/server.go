@@ -31,9 +31,6 @@ import (
 	"github.com/trentkms/trent/region"
 )
 
-// KeyringTag is the tag of a user whose value is the ARN of its keyring.
-const KeyringTag = "kmip:keyring"
-
 // Time limits of a connection. A known client may be idle for as long as it likes, since many do not
 // connect again; when places run out, it gives way like any other.
 const (
