@@ -116,6 +116,7 @@ export const readsMetadata = {
     'GetTagValues',
   ],
   'trent.amazonaws.com': [
+    'GetClientListener',
     'GetClientSettings',
     'GetDebugBundle',
     'GetDomainKeyRotation',
@@ -123,6 +124,7 @@ export const readsMetadata = {
     'GetUsage',
     'ListAccounts',
     'ListConfirmations',
+    'ListEnrolledClients',
     'ListFederationTokens',
     'ListGuardrails',
     'ListKeyUses',

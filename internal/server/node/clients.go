@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/internal/protocol/enrolment"
 	"github.com/trentkms/trent/internal/service/operator"
 )
 
@@ -21,34 +23,82 @@ func (n backend) ClientSettings() (*operator.ClientSettings, error) {
 		i = slices.IndexFunc(n.cfg.Listeners, func(l config.Listener) bool { return l.Serves == config.ServesAPI })
 	}
 	l := &n.cfg.Listeners[i] // the configuration has one
-	addr, open := n.addresses.Load(l.Name)
+	opened, open := n.addresses.Load(l.Name)
 	if !open {
 		return nil, fmt.Errorf("the listener %q is not open yet: the node is starting", l.Name)
 	}
-	_, port, err := net.SplitHostPort(addr.(net.Addr).String())
+	return n.settingsOf(opened.(*openAddress), "")
+}
+
+// openAddress is a listener's configuration, and the address that it has got.
+type openAddress struct {
+	config.Listener
+	addr net.Addr
+}
+
+// settingsOf describes a listener. Its host is the one that a client has reached, if that suits the
+// listener.
+func (n *Node) settingsOf(l *openAddress, reached string) (*operator.ClientSettings, error) {
+	bound, port, err := net.SplitHostPort(l.addr.String())
 	if err != nil {
 		return nil, err
 	}
 	s := &operator.ClientSettings{Region: n.cfg.Region}
-	scheme, names := "http", clientNames(n.cfg, l)
+	scheme, names := "http", clientNames(n.cfg, &l.Listener)
 	n.certificates.each(func(name string, c *certificate) {
 		if name != l.Name {
 			return
 		}
 		scheme = "https"
 		var have *tls.Certificate
-		if have, err = c.get(&tls.ClientHelloInfo{}); err != nil {
+		have, err = c.get(&tls.ClientHelloInfo{})
+		if err != nil {
 			return
 		}
 		if l.Issued {
 			s.CA = encodePEM(n.members.Authorities())
 			return
 		}
-		names = certifiedNames(have.Leaf, names)
+		if certified := certifiedNames(have.Leaf); certified != nil {
+			names = certified
+		}
 		s.CA, s.Issuer = authorityOf(have)
 	})
-	s.Endpoint = scheme + "://" + net.JoinHostPort(names[0], port)
+	host := names[0]
+	unnamed := len(l.Names) == 0 && net.ParseIP(bound).IsUnspecified()
+	if unnamed && (slices.Contains(names, reached) || scheme == "http" && reached != "") {
+		host = reached
+	}
+	s.Endpoint = scheme + "://" + net.JoinHostPort(host, port)
 	return s, err
+}
+
+// clientListener implements enrolment.Listeners with the open listeners. Public ones come first.
+func (n *Node) clientListener(protocol, reached string) string {
+	serves := map[string]string{enrolment.KMIP: config.ServesKMIP, enrolment.Vault: config.ServesVault}[protocol]
+	if protocol == enrolment.Vault && n.vaultOnAPI.Load() {
+		serves = config.ServesAPI
+	}
+	var open []*openAddress
+	for _, l := range n.addresses.Range {
+		if l := l.(*openAddress); l.Serves == serves {
+			open = append(open, l)
+		}
+	}
+	if open == nil {
+		return ""
+	}
+	first := slices.MinFunc(open, func(a, b *openAddress) int {
+		return cmp.Or(strings.Compare(a.EndpointID, b.EndpointID), strings.Compare(a.Name, b.Name))
+	})
+	s, _ := n.settingsOf(first, reached) // the address is known even if the certificate cannot be read now
+	switch {
+	case s == nil:
+		return ""
+	case protocol == enrolment.KMIP:
+		return strings.TrimPrefix(s.Endpoint, "https://")
+	}
+	return s.Endpoint
 }
 
 // clientNames returns the names and addresses at which clients may reach a listener, the best one first.
@@ -77,8 +127,8 @@ func clientNames(cfg *config.File, l *config.Listener) []string {
 	})
 }
 
-// certifiedNames returns the names of a certificate that stand for one machine, or otherwise if there are none.
-func certifiedNames(leaf *x509.Certificate, otherwise []string) (names []string) {
+// certifiedNames returns the names of a certificate that stand for one machine.
+func certifiedNames(leaf *x509.Certificate) (names []string) {
 	for _, name := range leaf.DNSNames {
 		if !strings.HasPrefix(name, "*") && name != "localhost" {
 			names = append(names, name)
@@ -87,7 +137,7 @@ func certifiedNames(leaf *x509.Certificate, otherwise []string) (names []string)
 	for _, ip := range leaf.IPAddresses {
 		names = append(names, ip.String())
 	}
-	return append(names, otherwise...)
+	return names
 }
 
 // authorityOf returns what a client must trust besides its system's roots: the last certificate in the listener's file if it is an

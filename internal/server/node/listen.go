@@ -88,7 +88,7 @@ func (n *Node) OpenAddress(l config.Listener, h http.Handler) (*Listener, error)
 	if err != nil {
 		return nil, err
 	}
-	n.addresses.Store(l.Name, ln.Addr())
+	n.addresses.Store(l.Name, &openAddress{l, ln.Addr()})
 	n.listening.Store(l.Name, shared)
 	if opened.certs != nil {
 		n.certificates.add(l.Name, opened.certs)

@@ -66,10 +66,12 @@ type Node struct {
 	// displacements are the connections that lost their places, by listener.
 	displacements *prometheus.CounterVec
 	certificates  certificates
-	// addresses are those of the open listeners, by name.
+	// addresses has the *openAddress of each listener, by name.
 	addresses sync.Map
 	// policyFiles has the *policyFile of each listener that can have an endpoint policy, by name.
 	policyFiles sync.Map
+	// vaultOnAPI says that the API's listener serves Vault's API too.
+	vaultOnAPI atomic.Bool
 	// listening has the *places.Listener of each listener, by name.
 	listening sync.Map
 	limits    *limits

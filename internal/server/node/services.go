@@ -7,12 +7,14 @@ import (
 	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/internal/protocol/cloudwatch"
 	"github.com/trentkms/trent/internal/protocol/consolesession"
+	"github.com/trentkms/trent/internal/protocol/enrolment"
 	"github.com/trentkms/trent/internal/protocol/servicequotas"
 	"github.com/trentkms/trent/internal/protocol/tagging"
 	"github.com/trentkms/trent/internal/service/operator"
 )
 
-// services are all JSON services beside KMS: records, quotas, tags, metrics and console sessions.
+// services are all JSON services beside KMS: records, quotas, tags, metrics, console sessions and
+// enrolment.
 func (n *Node) services() []*jsonapi.API {
 	quotas := func(ctx context.Context, account string) (operator.ShownQuotas, error) {
 		return backend{n}.Quotas(ctx, account, false)
@@ -22,5 +24,5 @@ func (n *Node) services() []*jsonapi.API {
 		metrics.Operations = append(metrics.Operations, op.Name)
 	}
 	return append(n.auditAPIs(), servicequotas.API(quotas), tagging.API(n.service.KeyARN), metrics.API(),
-		consolesession.API(n.service))
+		consolesession.API(n.service), enrolment.API(n.service, n.clientListener))
 }

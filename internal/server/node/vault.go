@@ -18,6 +18,7 @@ func (n *Node) vault(via *api.Endpoint) http.Handler {
 
 // WithVault serves Vault's API in addition to others, since a dev node has one listener.
 func (n *Node) WithVault(other http.Handler) http.Handler {
+	n.vaultOnAPI.Store(true)
 	own := n.vault(&api.Endpoint{})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, vault.Prefix) {
