@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,14 +24,18 @@ import (
 	"github.com/trentkms/trent/internal/base/clientcert"
 	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/clientcmd"
 	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/enrolapi"
 	"github.com/trentkms/trent/internal/client/kmipenrol"
+	"github.com/trentkms/trent/internal/protocol/enrolment"
 )
 
 // Command returns trent kmip.
 func Command() *cobra.Command {
-	cmd := cli.Group("kmip", "Enrol KMIP clients, renew their certificates, and fetch the keys of another KMIP server",
-		enrolCommand(), renewCommand(), retireCommand(), exportCommand())
+	cmd := cli.Group("kmip", "Enrol and manage KMIP clients, and fetch the keys of another KMIP server",
+		enrolCommand(), clientcmd.List(enrolment.KMIP), renewCommand(), retireCommand(), clientcmd.Remove(enrolment.KMIP, "nas"),
+		exportCommand())
 	cmd.Long = cmd.Short + ".\nThe commands read the environment of the AWS CLI. 'trent secret' manages the keys of a client."
 	return cmd
 }
@@ -52,6 +57,7 @@ type pinning struct {
 	identity  *kmipenrol.Identity // nil until it is made
 	request   *x509.CertificateRequest
 	authority []byte
+	written   []string // the files of a new identity
 }
 
 func (p *pinning) flags(cmd *cobra.Command, dir string) {
@@ -61,7 +67,7 @@ func (p *pinning) flags(cmd *cobra.Command, dir string) {
 	f.StringVar(&p.requestFile, "request", "", "file with the client's certificate signing request, which is signed")
 	f.StringVar(&p.dir, "dir", "", "folder for a new certificate, its key and the client's settings (default "+dir+")")
 	f.IntVar(&p.days, "days", kmipenrol.DefaultDays, "how long a new certificate is valid")
-	f.StringVar(&p.server, "server", "", "address of the KMIP listener (default: the host of the API, port 5696)")
+	f.StringVar(&p.server, "server", "", "address of the KMIP listener (default: that of the node which answers)")
 	f.StringVar(&p.caFile, "ca-file", "", "file with the CA of the listener's certificate (default: AWS_CA_BUNDLE)")
 }
 
@@ -71,8 +77,8 @@ func (p *pinning) prepare(name, dir string) (err error) {
 		return err
 	}
 	p.dir, p.caFile = cmp.Or(p.dir, dir), cmp.Or(p.caFile, os.Getenv("AWS_CA_BUNDLE"))
-	if at, err := url.Parse(p.api.Endpoint()); err == nil {
-		p.server = withPort(cmp.Or(p.server, at.Hostname()))
+	if p.server != "" {
+		p.server = withPort(p.server)
 	}
 	switch err = kmipenrol.CheckName(name); {
 	case err != nil:
@@ -84,12 +90,8 @@ func (p *pinning) prepare(name, dir string) (err error) {
 		p.identity, err = kmipenrol.ReadIdentity(p.certificate, p.key)
 	case p.key != "":
 		err = errors.New("--key goes with --certificate")
-	default:
-		if err = cmp.Or(durable.Absent(filepath.Join(p.dir, kmipenrol.KeyFile)), durable.Absent(filepath.Join(p.dir, kmipenrol.CertificateFile))); err != nil {
-			err = fmt.Errorf("%w; choose another --dir, or give those files with --certificate and --key", err)
-		} else if p.requestFile != "" {
-			p.request, err = kmipenrol.ReadRequest(p.requestFile)
-		}
+	case p.requestFile != "":
+		p.request, err = kmipenrol.ReadRequest(p.requestFile)
 	}
 	if err == nil && p.caFile != "" {
 		p.authority, err = textfile.Read(p.caFile)
@@ -100,37 +102,132 @@ func (p *pinning) prepare(name, dir string) (err error) {
 	return nil
 }
 
-func (p *pinning) pin(ctx context.Context, c *kmipenrol.Client, out io.Writer) (err error) {
+// checkDir refuses a folder in which a new identity would replace another.
+func (p *pinning) checkDir() error {
+	if p.identity != nil {
+		return nil
+	}
+	key, certificate := filepath.Join(p.dir, kmipenrol.KeyFile), filepath.Join(p.dir, kmipenrol.CertificateFile)
+	if err := cmp.Or(durable.Absent(key), durable.Absent(certificate)); err != nil {
+		return exit.Usage(fmt.Errorf("%w; choose another --dir, or give those files with --certificate and --key", err))
+	}
+	return nil
+}
+
+// makeIdentity writes a certificate, unless one is given. It is on the disk before the node knows
+// it.
+func (p *pinning) makeIdentity(c *kmipenrol.Client) (err error) {
+	certificate := filepath.Join(p.dir, kmipenrol.CertificateFile)
 	switch {
 	case p.request != nil:
-		if p.identity, err = c.Sign(p.dir, p.request, p.days); err != nil {
-			return err
-		}
-		p.certificate = filepath.Join(p.dir, kmipenrol.CertificateFile) + ", issued by " + filepath.Join(p.dir, kmipenrol.IssuerFile)
+		issuer := filepath.Join(p.dir, kmipenrol.IssuerFile)
+		p.certificate, p.written = certificate+", issued by "+issuer, []string{certificate, issuer}
+		p.identity, err = c.Sign(p.dir, p.request, p.days)
 	case p.identity == nil:
-		if p.identity, err = kmipenrol.MakeIdentity(p.dir, c.Name, p.days); err != nil {
-			return err
-		}
+		p.certificate, p.key = certificate, filepath.Join(p.dir, kmipenrol.KeyFile)
+		p.written = []string{certificate, p.key}
+		p.identity, err = kmipenrol.MakeIdentity(p.dir, c.Name, p.days)
+	}
+	return err
+}
+
+// noListener stands for the address of a listener that is off.
+const noListener = "none: this node has no KMIP listener. Add one, or name another node's with --server"
+
+// report writes the settings beside a new key, and prints what to enter in the client.
+func (p *pinning) report(out io.Writer, c *kmipenrol.Client, id string, active bool) error {
+	if p.written != nil && p.request == nil {
 		if err := kmipenrol.WriteSettings(p.dir, p.server, p.authority); err != nil {
 			return err
 		}
-		p.certificate, p.key = filepath.Join(p.dir, kmipenrol.CertificateFile), filepath.Join(p.dir, kmipenrol.KeyFile)
 		if p.authority != nil {
 			p.caFile = filepath.Join(p.dir, kmipenrol.AuthorityFile)
 		}
 	}
-	pinned, err := c.Pin(ctx, p.identity)
+	cert := p.identity.Certificate
+	err := terminal.Say(out, "user         %s\nkeyring      %s\ncertificate  %s, valid until %s\nSHA-256      %s\n\nEnter these in the client:\n\n"+
+		"  server       %s\n  CA           %s\n  certificate  %s\n  private key  %s\n",
+		c.ARN, cmp.Or(c.Keyring, "none in this region"), id, cert.NotAfter.UTC().Format(time.DateOnly), clientcert.Fingerprint(cert.Raw),
+		cmp.Or(p.server, noListener), cmp.Or(p.caFile, "that of the listener's certificate"), p.certificate, cmp.Or(p.key, "its own"))
+	if err == nil && !active {
+		err = terminal.Say(out, "\nThe certificate works once an operator has compared its SHA-256 with the client's, and run:\n\n"+
+			"  trent operator approve-certificate %s %s\n", c.ARN, id)
+	}
+	return err
+}
+
+// ownKeys warns a client of another region against taking this one for a second address of the same
+// server.
+const ownKeys = "\nThe client is enrolled in another region too. Each region has its own keyring, and none of the other's keys.\n"
+
+func (p *pinning) enrol(ctx context.Context, out io.Writer, name, keyring string) error {
+	c, err := kmipenrol.Named(ctx, p.api, name)
 	if err != nil {
 		return err
 	}
-	cert := p.identity.Certificate
-	err = terminal.Say(out, "user         %s\nkeyring      %s\ncertificate  %s, valid until %s\nSHA-256      %s\n\nEnter these in the client:\n\n"+
-		"  server       %s\n  CA           %s\n  certificate  %s\n  private key  %s\n",
-		c.ARN, c.Keyring, pinned.ID, cert.NotAfter.UTC().Format(time.DateOnly), clientcert.Fingerprint(cert.Raw),
-		p.server, cmp.Or(p.caFile, "that of the listener's certificate"), p.certificate, cmp.Or(p.key, "its own"))
-	if err == nil && !pinned.Works() {
-		err = terminal.Say(out, "\nThe certificate works once an operator has compared its SHA-256 with the client's, and run:\n\n"+
-			"  trent operator approve-certificate %s %s\n", c.ARN, pinned.ID)
+	further := c.Enrolled && c.Keyring == ""
+	if further && p.identity == nil && p.request == nil {
+		have, err := c.Certificates(ctx)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(have, kmipenrol.Pinned.Works) {
+			return p.addRegion(ctx, out, c, keyring)
+		}
+	}
+	if err := p.checkDir(); err != nil {
+		return err
+	}
+	if err := p.makeIdentity(c); err != nil {
+		return err
+	}
+	made, err := c.Enrol(ctx, keyring, p.identity)
+	switch {
+	case awsclient.IsRefusal(err):
+		for _, file := range p.written {
+			_ = os.Remove(file) // a file that stays is reported by the next attempt
+		}
+		return err
+	case err != nil && p.written != nil:
+		return fmt.Errorf("%w; the client may be enrolled: keep %s, and repeat the command with --certificate, "+
+			"and with --key if the key is there", err, p.dir)
+	case err != nil:
+		return err
+	}
+	p.server = cmp.Or(p.server, made.Address)
+	if err := p.report(out, c, made.CertificateID, made.Active); err != nil || !further {
+		return err
+	}
+	return terminal.Say(out, ownKeys)
+}
+
+// addRegion gives a client of another region a keyring here. Its certificate works in all regions.
+func (p *pinning) addRegion(ctx context.Context, out io.Writer, c *kmipenrol.Client, keyring string) error {
+	made, err := c.Enrol(ctx, keyring, nil)
+	if err != nil {
+		return err
+	}
+	return terminal.Say(out, "user         %s\nkeyring      %s\n\nEnter these in the client:\n\n"+
+		"  server       %s\n  CA           %s\n  certificate  its present one\n"+ownKeys,
+		c.ARN, c.Keyring, cmp.Or(p.server, made.Address, noListener), cmp.Or(p.caFile, "that of the listener's certificate"))
+}
+
+// findServer asks the node for its listener, unless --server names one. An old node can renew
+// certificates, but not tell that.
+func (p *pinning) findServer(ctx context.Context) error {
+	if p.server != "" {
+		return nil
+	}
+	out, err := enrolapi.Call[enrolment.ListenerOutput](ctx, p.api, "GetClientListener", enrolment.ListenerInput{Protocol: enrolment.KMIP})
+	if errors.Is(err, enrolapi.ErrOldNode) {
+		at, err := url.Parse(p.api.Endpoint())
+		if err == nil {
+			p.server = withPort(at.Hostname())
+		}
+		return err
+	}
+	if err == nil {
+		p.server = out.Address
 	}
 	return err
 }
@@ -145,11 +242,7 @@ func enrolCommand() *cobra.Command {
 			if err := p.prepare(args[0], "kmip-"+args[0]); err != nil {
 				return err
 			}
-			c, err := kmipenrol.Enrol(cmd.Context(), p.api, args[0], keyring)
-			if err != nil {
-				return err
-			}
-			return p.pin(cmd.Context(), c, cmd.OutOrStdout())
+			return p.enrol(cmd.Context(), cmd.OutOrStdout(), args[0], keyring)
 		},
 	}
 	p.flags(cmd, "kmip-NAME")
@@ -166,15 +259,28 @@ func renewCommand() *cobra.Command {
 			if err := p.prepare(args[0], "kmip-"+args[0]+"-"+time.Now().Format(time.DateOnly)); err != nil {
 				return err
 			}
+			if err := p.checkDir(); err != nil {
+				return err
+			}
 			c, err := kmipenrol.Find(cmd.Context(), p.api, args[0])
 			if err != nil {
+				return err
+			}
+			if err := p.findServer(cmd.Context()); err != nil {
 				return err
 			}
 			old, err := c.MakeRoom(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if err := p.pin(cmd.Context(), c, cmd.OutOrStdout()); err != nil || len(old) == 0 {
+			if err := p.makeIdentity(c); err != nil {
+				return err
+			}
+			pinned, err := c.Pin(cmd.Context(), p.identity)
+			if err != nil {
+				return err
+			}
+			if err := p.report(cmd.OutOrStdout(), c, pinned.ID, pinned.Works()); err != nil || len(old) == 0 {
 				return err
 			}
 			return terminal.Say(cmd.OutOrStdout(), "\nOnce the client uses the new certificate, end the old one:\n\n  trent kmip retire %s %s\n", c.Name, old[0].ID)

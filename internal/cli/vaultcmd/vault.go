@@ -13,14 +13,17 @@ import (
 
 	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
+	"github.com/trentkms/trent/internal/cli/clientcmd"
 	"github.com/trentkms/trent/internal/client/awsclient"
 	"github.com/trentkms/trent/internal/client/clientenv"
 	"github.com/trentkms/trent/internal/client/vaultenrol"
+	"github.com/trentkms/trent/internal/protocol/enrolment"
 )
 
 // Command returns trent vault.
 func Command() *cobra.Command {
-	cmd := cli.Group("vault", "Manage the clients of Vault's API", enrolCommand(), tokensCommand(), revokeCommand(), copyCommand())
+	cmd := cli.Group("vault", "Manage the clients of Vault's API", enrolCommand(), clientcmd.List(enrolment.Vault), tokensCommand(),
+		revokeCommand(), clientcmd.Remove(enrolment.Vault, "mariadb"), copyCommand())
 	cmd.Long = cmd.Short + ". The commands read the environment of the AWS CLI:\n" +
 		"AWS_ENDPOINT_URL_IAM, AWS_REGION, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN and AWS_CA_BUNDLE."
 	return cmd
@@ -51,24 +54,22 @@ func enrolCommand() *cobra.Command {
 			"  trent vault enrol api --transit orders --issuer https://kubernetes.example --subject system:serviceaccount:prod:api",
 		func(ctx context.Context, c *awsclient.Client, args []string, out io.Writer) error {
 			client.User = args[0]
-			text, settings := "", [][2]string{{"VAULT_ADDR", address}, {"VAULT_CACERT", os.Getenv("AWS_CA_BUNDLE")}}
-			if login.Issuer+login.Mount != "" || login.Subjects != nil {
-				mount, err := client.EnrolRole(ctx, c, login)
-				if err != nil {
-					return err
-				}
-				text = "# The client logs in with its JWT and this role, at auth/" + mount + "/login.\n"
-				settings = append(settings, [2]string{"VAULT_AUTH_MOUNT", mount}, [2]string{"VAULT_ROLE", client.User})
+			made, err := client.Request(ctx, c, login)
+			if err != nil {
+				return err
+			}
+			defer made.Token.Wipe()
+			text, listener := listenerOf(address, made.Address)
+			settings := [][2]string{{"VAULT_ADDR", listener}, {"VAULT_CACERT", os.Getenv("AWS_CA_BUNDLE")}}
+			if made.LoginMount != "" {
+				text = "# The client logs in with its JWT and this role, at auth/" + made.LoginMount + "/login.\n" + text
+				settings = append(settings, [2]string{"VAULT_AUTH_MOUNT", made.LoginMount}, [2]string{"VAULT_ROLE", client.User})
 			} else {
-				token, err := client.Enrol(ctx, c)
-				if err != nil {
-					return err
-				}
-				text = "# The secret is shown only now. To revoke it: trent vault revoke " + client.User + " " + token.ID + "\n"
-				if appRole {
-					settings = append(settings, [2]string{"VAULT_ROLE_ID", client.User}, [2]string{"VAULT_SECRET_ID", token.Secret})
+				text = "# The secret is shown only now. To revoke it: trent vault revoke " + client.User + " " + made.TokenID + "\n" + text
+				if token := string(made.Token.Bytes()); appRole {
+					settings = append(settings, [2]string{"VAULT_ROLE_ID", client.User}, [2]string{"VAULT_SECRET_ID", token})
 				} else {
-					settings = append(settings, [2]string{"VAULT_TOKEN", token.Secret})
+					settings = append(settings, [2]string{"VAULT_TOKEN", token})
 				}
 			}
 			for _, v := range settings {
@@ -76,23 +77,38 @@ func enrolCommand() *cobra.Command {
 					text += fmt.Sprintf("export %s=%s\n", v[0], clientenv.ShellQuote(v[1]))
 				}
 			}
-			_, err := io.WriteString(out, text)
+			_, err = io.WriteString(out, text)
 			return err
 		})
-	cmd.Long = cmd.Short + ".\nWith --kv or --transit it replaces the inline policy \"" + vaultenrol.PolicyName +
-		"\". Without them it only adds a token\nto a user who exists. Earlier tokens stay valid."
+	cmd.Long = cmd.Short + ".\n--kv and --transit replace what the client may use in this region. Without them the command only adds a\n" +
+		"token to a user who exists. Earlier tokens stay valid."
 	f := cmd.Flags()
 	f.StringArrayVar(&client.Mounts, "kv", nil, "a KV mount that the client may read, made if it is missing; can be repeated")
 	f.StringArrayVar(&client.Keys, "transit", nil, "a transit key that the client may use, with * for any text; can be repeated")
 	f.BoolVar(&client.Write, "write", false, "also allow storing and deleting secrets, and creating, rotating and deleting keys")
 	f.IntVar(&client.Days, "days", 0, "days until the token expires; 0 for never")
-	f.StringVar(&address, "address", "", "URL of the vault listener, to be printed with the settings")
+	f.StringVar(&address, "address", "", "URL of the vault listener, to be printed (default: that of the node which answers)")
+	f.BoolVar(&client.ExistingUser, "existing-user", false, "use a user that enrolment has not made; the token has all its permissions")
 	f.BoolVar(&appRole, "approle", false, "print the token as the role ID and secret ID of an AppRole login")
 	f.StringVar(&login.Issuer, "issuer", "", "make a role for Kubernetes or JWT logins with tokens of this OpenID Connect provider")
 	f.StringArrayVar(&login.Subjects, "subject", nil, "with --issuer: a subject that may log in, with * for any text; can be repeated")
 	f.StringVar(&login.Mount, "mount", "", "with --issuer: name of the provider's login mount, if it has none (default jwt)")
 	cmd.MarkFlagsMutuallyExclusive("approle", "issuer")
 	return cmd
+}
+
+// listenerOf returns the address to export, or a comment. Scripts that have set VAULT_ADDR, as to a
+// load balancer, must keep it when they read the settings.
+func listenerOf(given, ofNode string) (comment, address string) {
+	switch set := os.Getenv("VAULT_ADDR"); {
+	case given != "":
+		return "", given
+	case ofNode == "":
+		return "# This node has no listener for Vault's API. Add one, or set VAULT_ADDR to another node's.\n", ""
+	case set != "" && set != ofNode:
+		return "# VAULT_ADDR is left as it is. This node serves Vault's API at " + terminal.InLine(ofNode) + "\n", ""
+	}
+	return "", ofNode
 }
 
 func tokensCommand() *cobra.Command {

@@ -81,7 +81,10 @@ func At(endpoint, region string, credentials sigv4.Credentials, file string) (*C
 }
 
 // apiError is an error answer.
-type apiError struct{ Code, Message string }
+type apiError struct {
+	Code, Message string
+	status        int // known for JSON services only
+}
 
 // Error returns code and message.
 func (e *apiError) Error() string { return terminal.InLine(e.Code + ": " + e.Message) }
@@ -90,6 +93,13 @@ func (e *apiError) Error() string { return terminal.InLine(e.Code + ": " + e.Mes
 func IsCode(err error, code string) bool {
 	var e *apiError
 	return errors.As(err, &e) && e.Code == code
+}
+
+// IsRefusal reports whether a JSON service has refused a call. After other errors the outcome is
+// unknown.
+func IsRefusal(err error) bool {
+	e, ok := errors.AsType[*apiError](err)
+	return ok && e.status/100 == 4
 }
 
 // IAM calls an operation of IAM. out receives the element <Operation>Result; nil ignores it.

@@ -60,5 +60,5 @@ func (c *Client) postJSON(ctx context.Context, service, target string, body []by
 	if json.Unmarshal(answer, &e) != nil || e.Type == "" {
 		return nil, fmt.Errorf("HTTP %s: %.200s", resp.Status, answer)
 	}
-	return nil, &apiError{e.Type[strings.LastIndexByte(e.Type, '#')+1:], e.Message}
+	return nil, &apiError{e.Type[strings.LastIndexByte(e.Type, '#')+1:], e.Message, resp.StatusCode}
 }

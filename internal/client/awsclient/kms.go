@@ -51,7 +51,7 @@ func (c *Client) KMS(ctx context.Context, operation string, in, out any) error {
 		if json.Unmarshal(answer, &e) != nil || e.Code == "" {
 			return fmt.Errorf("HTTP %s: %.200s", resp.Status, answer)
 		}
-		return &apiError{e.Code, e.Message}
+		return &apiError{e.Code, e.Message, resp.StatusCode}
 	case out == nil:
 		return nil
 	}

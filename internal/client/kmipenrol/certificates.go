@@ -160,13 +160,23 @@ func certificatePEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// WriteSettings writes the server's authority, unless it is nil, and PyKMIP's settings next to an identity.
+// WriteSettings writes the server's authority, unless it is nil, and PyKMIP's settings, unless
+// server is "".
 func WriteSettings(dir, server string, authority []byte) error {
+	if authority != nil {
+		if err := durable.WriteFile(filepath.Join(dir, AuthorityFile), authority); err != nil {
+			return err
+		}
+	}
+	if server == "" {
+		return nil
+	}
 	host, port, err := net.SplitHostPort(server)
 	if err != nil {
 		return err
 	}
-	if dir, err = filepath.Abs(dir); err != nil {
+	dir, err = filepath.Abs(dir)
+	if err != nil {
 		return err
 	}
 	at := func(name string) string { return strings.ReplaceAll(filepath.Join(dir, name), "%", "%%") }
@@ -174,9 +184,6 @@ func WriteSettings(dir, server string, authority []byte) error {
 		host, port, at(CertificateFile), at(KeyFile))
 	if authority != nil {
 		text += "ca_certs=" + at(AuthorityFile) + "\n"
-		if err := durable.WriteFile(filepath.Join(dir, AuthorityFile), authority); err != nil {
-			return err
-		}
 	}
 	return durable.WriteFile(filepath.Join(dir, PyKMIPFile), []byte(text))
 }
@@ -194,7 +201,8 @@ func (p Pinned) Works() bool {
 	return p.Status == "Active" && (err != nil || time.Now().Before(cert.NotAfter))
 }
 
-func (c *Client) certificates(ctx context.Context) ([]Pinned, error) {
+// Certificates returns those that the client has.
+func (c *Client) Certificates(ctx context.Context) ([]Pinned, error) {
 	var out struct {
 		All []Pinned `xml:"Certificates>member"`
 	}
@@ -204,7 +212,7 @@ func (c *Client) certificates(ctx context.Context) ([]Pinned, error) {
 
 // MakeRoom deletes a certificate that does not work, if the client has two. It returns those that do.
 func (c *Client) MakeRoom(ctx context.Context) (working []Pinned, err error) {
-	all, err := c.certificates(ctx)
+	all, err := c.Certificates(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -232,7 +240,7 @@ func (c *Client) Pin(ctx context.Context, id *Identity) (Pinned, error) {
 
 // Retire deactivates a certificate, unless that would leave the client none that works.
 func (c *Client) Retire(ctx context.Context, id string) error {
-	all, err := c.certificates(ctx)
+	all, err := c.Certificates(ctx)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func TestEnrolAndRenew(t *testing.T) {
 	root := func() { l.environment(l.api.Credentials.AccessKeyID, string(l.api.Credentials.SecretAccessKey)) }
 	root()
 	first, second, third := filepath.Join(t.TempDir(), "nas"), l.identity(), l.identity()
-	_, old := l.trent(`certificate  (\w{32}).*127.0.0.1:5696.*ca.pem.*client.pem.*client.key`, "", "kmip", "enrol", "nas", "--dir", first)
+	_, old := l.trent(`certificate  (\w{32}).*`+l.kmip+`.*ca.pem.*client.pem.*client.key`, "", "kmip", "enrol", "nas", "--dir", first)
 	s := l.connect(first, 4)
 	s.want(createAES, created)
 	l.trent("error: .*another --dir", "", "kmip", "enrol", "nas", "--dir", first)

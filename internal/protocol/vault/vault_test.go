@@ -220,6 +220,9 @@ func TestKeyringIsNotDeleted(t *testing.T) {
 	admin.want(`PUT secret/data/1 {"data":{"a":"b"}} => 200`)
 	ring := testutil.Must(l.KMS().DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: new("alias/kv/secret")}))(t).KeyMetadata.KeyId
 	testutil.Must(l.KMS().CreateAlias(t.Context(), &kms.CreateAliasInput{AliasName: new("alias/kmip/nas"), TargetKeyId: ring}))(t)
+	// Enrolment keeps transit clients away from keyrings, but other policies need not.
+	l.iam(l.root, "PutUserPolicy", "UserName", "admin", "PolicyName", "more", "PolicyDocument",
+		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"kms:*","Resource":"*"}}`)
 	admin.want(`PUT transit/keys/kmip.nas/config {"deletion_allowed":true} => 204`)
 	admin.want(`DELETE transit/keys/kmip.nas => 400 erase its secrets \(1\)`)
 	admin.want(`GET secret/data/1 => 200`)
