@@ -116,6 +116,7 @@ func enrolKMIP(t *testing.T, s *trenttest.Server, p *tab, listener string) {
 	p.accessible()
 	pair := testutil.Must(tls.X509KeyPair([]byte(p.download("Download client.pem")), []byte(p.download("Download client.key"))))(t)
 	p.see(clientcert.Fingerprint(pair.Leaf.Raw))
+	p.see(listener)
 	if err := pair.Leaf.CheckSignature(pair.Leaf.SignatureAlgorithm, pair.Leaf.RawTBSCertificate, pair.Leaf.Signature); err != nil {
 		t.Errorf("the certificate is not signed by its key: %v", err)
 	}
@@ -234,4 +235,15 @@ func enrolVault(t *testing.T, s *trenttest.Server, p *tab) {
 	p.see("The Vault token of web-db0 expires in 3 days")
 	p.press("Upcoming")
 	p.see("Vault token expires web-db0")
+
+	p.press("Identities")
+	p.press("Clients")
+	p.see("cli-db0 Vault not recorded never")
+	p.accessible()
+	p.do("press Remove", click("//tr[contains(.,'cli-db0')]//button"))
+	p.do("confirm", click("//dialog//button[.='Remove']"))
+	p.see("The client is removed.")
+	if err := root.IAM(t.Context(), "GetUser", url.Values{"UserName": {"cli-db0"}}, nil); !awsclient.IsCode(err, "NoSuchEntity") {
+		t.Errorf("GetUser of a removed client = %v, want NoSuchEntity", err)
+	}
 }

@@ -217,12 +217,24 @@ export const kms = (operation, input = {}) => json('kms', `TrentService.${operat
 export const audit = (target, input) => json('cloudtrail', target, input);
 
 /**
+ * Enrols, lists or removes clients. As for IAM, a console session may not make every change.
+ * @param {string} operation
+ * @param {object} input
+ * @returns {Promise<any>}
+ */
+export async function enrolment(operation, input) {
+  const { signer, original = signer, kept } = signedIn();
+  return json('iam', `TrentEnrolment.${operation}`, input, kept && /^(Get|List)/.test(operation) ? signer : original);
+}
+
+/**
  * @param {string} service
  * @param {string} target
  * @param {object} input
+ * @param {Signer} [signer]
  */
-async function json(service, target, input) {
-  const answer = await send(signedIn().signer, service, 'POST', '/', jsonHeaders(target), JSON.stringify(input));
+async function json(service, target, input, signer = signedIn().signer) {
+  const answer = await send(signer, service, 'POST', '/', jsonHeaders(target), JSON.stringify(input));
   const body = await answer.text();
   let out;
   try {

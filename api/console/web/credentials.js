@@ -3,7 +3,7 @@
 import { iam, iamList, now } from './client.js';
 import { approval, createAccessKey, kmipClient, vaultClient } from './clients.js';
 import { h } from './dom.js';
-import { keyringOf, kmipPath } from './enrol.js';
+import { hasKeyring, keyringOf, kmipPath } from './enrol.js';
 import { day, millis, relative } from './format.js';
 import { badge, button, cardWith, copyable, facts, later, mood, optional, refresh, removal, show, table } from './ui.js';
 import { fingerprint, readCertificate } from './x509.js';
@@ -80,7 +80,7 @@ const kinds = {
 /** @param {any} user as GetUser answers */
 export const credentials = (user) => cardWith('Credentials', [
   button('Create an access key', () => createAccessKey(user.UserName)), button('Create a Vault token', () => vaultClient(user.UserName)),
-  button(keyringOf(user) ? 'Add a certificate' : 'Enrol as a KMIP client', () => kmipClient(user)),
+  button(keyringOf(user) ? 'Add a certificate' : hasKeyring(user) ? 'Enrol in this region' : 'Enrol as a KMIP client', () => kmipClient(user)),
 ], later(async () => {
   /** @type {string[]} */
   const hidden = [];

@@ -5,7 +5,7 @@ import { callBars } from './chart.js';
 import { kmipClient, vaultClient } from './clients.js';
 import { credentials } from './credentials.js';
 import { h, own } from './dom.js';
-import { keyringOf, kmipPath } from './enrol.js';
+import { enrolledClients, keyringOf, kmipPath } from './enrol.js';
 import { events } from './events.js';
 import { day, relative, time } from './format.js';
 import { keyLink, userAddress } from './names.js';
@@ -26,10 +26,17 @@ const kinds = {
 /** @type {import('./main.js').Page} */
 export function identities([kind = 'user', name]) {
   const k = Object.hasOwn(kinds, kind) ? kind : 'user';
+  const enrol = [button('Enrol a KMIP client', () => kmipClient()), button('Enrol a Vault client', () => vaultClient())];
+  /** @type {Array<[string, string]>} */
+  const links = Object.entries(kinds).map(([to, { plural }]) => [`#/identities/${to}`, plural]);
+  links.push(['#/identities/client', 'Clients']);
+  if (kind === 'client') {
+    return h('div', null, head('Identities', 'Users and roles that get keys by KMIP or by Vault’s API.', enrol),
+      tabs('Kinds', links, '#/identities/client'), later(enrolledClients));
+  }
   if (name && k !== 'policy') return detail(k, name);
-  return h('div', null, head('Identities', kinds[k].about, button(`Create a ${kinds[k].name.toLowerCase()}`, () => make(k), { kind: 'primary' }),
-    k === 'user' && [button('Enrol a KMIP client', () => kmipClient()), button('Enrol a Vault client', () => vaultClient())]),
-    tabs('Kinds', Object.entries(kinds).map(([to, { plural }]) => [`#/identities/${to}`, plural]), `#/identities/${k}`), later(() => overview(k)));
+  return h('div', null, head('Identities', kinds[k].about, button(`Create a ${kinds[k].name.toLowerCase()}`, () => make(k), { kind: 'primary' }), k === 'user' && enrol),
+    tabs('Kinds', links, `#/identities/${k}`), later(() => overview(k)));
 }
 
 /** @param {string} kind */
