@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/service/access"
 )
 
@@ -53,10 +54,19 @@ func TestCheckKeyrings(t *testing.T) {
 	l.kms("CreateSecret", request{"KeyId": narrowed, "SecretId": "db", "NumberOfBytes": 32})
 	out := l.run(3, "access check --fail-on KeyringOpenToAccount", "Warning (KeyringOpenToAccount): The policy of the keyring "+open,
 		"IAM:role/writer may call kms:CreateAlias on alias/kv/db", "IAM:user/reader may call kms:Decrypt on the keyring ",
-		"!user/narrow", "!user/denied", "!user/admin")
+		"!user/narrow", "!user/denied", "!user/admin", "!KeyringUnguarded")
 	if n := strings.Count(out, "(KeyringOpenToAccount)"); n != 1 {
 		t.Errorf("access check finds %d keyrings that are open to the account, want 1:\n%s", n, out)
 	}
+
+	// 0.3.0 stored a keyring's first secret by this command, which sets no guard.
+	older := l.keyring("alias/older")
+	_, id, _ := strings.Cut(older, ":key/")
+	secret := fsm.Secret{Account: l.File.Account, KeyID: id, ID: "db", Type: "SecretData", State: fsm.SecretActive}
+	l.check(l.Node.Service().ProposeSetup(t.Context(), &fsm.PutSecrets{Changes: []fsm.SecretChange{{Secret: secret}}}))
+	l.run(3, "access check --fail-on KeyringUnguarded", "Warning (KeyringUnguarded)", "'trent secret guard "+older+"'")
+	l.kms("GuardKeyring", request{"KeyId": older})
+	l.run(0, "access check --fail-on KeyringUnguarded", "!KeyringUnguarded")
 
 	var whole, paged []access.Warning
 	for limit, all := range map[int]*[]access.Warning{1: &paged, 1000: &whole} {

@@ -154,6 +154,9 @@ func (k *keyringCheck) keyring(key *fsm.Key) (found []Warning) {
 		warn("KeyringOpenToAccount", "The policy of the keyring %s lets every user and role read its secrets whose IAM policies allow that, "+
 			"such as an administrator. Allow secrets:GetSecretValue and secrets:UseSecret to its clients by name, and not to the account.")
 	}
+	if st := k.call.State; st.Keyring(fsm.KeyRef{Account: key.Account, ID: key.ID}) != nil && !st.Guarded(key) {
+		warn("KeyringUnguarded", "The keyring %[1]s can be deleted without a secrets: permission. Run 'trent secret guard %[1]s'.")
+	}
 	return found
 }
 
