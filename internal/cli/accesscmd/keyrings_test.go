@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/client/vaultenrol"
 	"github.com/trentkms/trent/internal/service/access"
 )
 
@@ -82,4 +83,17 @@ func TestCheckKeyrings(t *testing.T) {
 	l.user("auditor", allow("kms:ListKeys"), allow("kms:ListAliases"), allow("iam:GetAccountAuthorizationDetails"))
 	l.ID, l.Secret = l.accessKey("auditor")
 	l.run(1, "access check --fail-on none", "The keyring "+open+" is left out", "!KeyringOpenToAccount", "!user/reader")
+}
+
+// TestCheckAcceptsEnrolment also follows the advice for an older client.
+func TestCheckAcceptsEnrolment(t *testing.T) {
+	l := newLab(t)
+	l.enrolledBefore("User", "older", "*", true)
+	l.run(3, "access check", "user/older")
+	for _, name := range []string{"older", "new"} {
+		client := vaultenrol.Client{User: name, Mounts: []string{"db"}, Keys: []string{"*"}, Write: true, ExistingUser: true}
+		_, err := client.Enrol(t.Context(), l.root)
+		l.check(err)
+	}
+	l.run(0, "access check", "No warnings.")
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/internal/base/effect"
+	"github.com/trentkms/trent/internal/client/vaultenrol"
 	"github.com/trentkms/trent/internal/server/node/nodetest"
 	"github.com/trentkms/trent/internal/service/access"
 	"github.com/trentkms/trent/internal/service/operator"
@@ -218,6 +219,15 @@ var ways = map[string]func(*trial){
 	"iam:CreateServiceSpecificCredential": func(x *trial) {
 		reader := x.reader("secrets:GetSecretValue")
 		x.makeKeyring("KeyValue").indirect().act("UserName", reader, "ServiceName", "vault").readsByVault(reader, x.out.Token)
+
+		// Enrolment has no action of its own. It issues the same token, and needs the same action.
+		client := vaultenrol.Client{User: reader}
+		x.putInline("User", allow("iam:GetUser"))
+		x.readsByVault(reader, testutil.Must(client.Enrol(x.T.Context(), x.as))(x.T).Secret)
+		x.iam("DeleteUserPolicy", "UserName", x.name, "PolicyName", "p")
+		if _, err := client.Enrol(x.T.Context(), x.as); err == nil || !strings.Contains(err.Error(), x.action) {
+			x.T.Errorf("enrolment with iam:GetUser alone = %v, want a refusal of %s", err, x.action)
+		}
 	},
 	"iam:UploadSigningCertificate": func(x *trial) {
 		reader := x.makeKeyring("SymmetricKey").kmipReader()
