@@ -32,8 +32,8 @@ const (
 	attrOccurrence     = "Compromise Occurrence Date"
 	attrRevocation     = "Revocation Reason"
 	attrLink           = "Link"
-	attrSensitive      = secrets.AttrSensitive
-	attrExtractable    = secrets.AttrExtractable
+	attrSensitive      = "Sensitive"
+	attrExtractable    = "Extractable"
 	attrFormat         = "y-Key Format Type"  // these two are part of the object, and shown only there
 	attrSecretDataType = "y-Secret Data Type" //nolint:gosec // the name of an attribute
 )

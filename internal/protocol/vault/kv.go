@@ -34,7 +34,7 @@ var kvRoutes = map[string]route{
 
 // The attributes that hold KV's metadata.
 const (
-	CASAttribute = secrets.AttrCASRequired
+	CASAttribute = "cas_required"
 	CustomPrefix = "custom_metadata:"
 )
 

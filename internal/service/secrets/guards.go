@@ -15,9 +15,9 @@ import (
 
 // The attributes that restrict a secret. The first two are KMIP's, the last is Vault's.
 const (
-	AttrSensitive   = "Sensitive"
-	AttrExtractable = "Extractable"
-	AttrCASRequired = "cas_required"
+	attrSensitive   = "Sensitive"
+	attrExtractable = "Extractable"
+	attrCASRequired = "cas_required"
 )
 
 // ErrUnchecked is the cause of refusing a new version without the check that its secret requires.
@@ -28,20 +28,20 @@ const Withheld = "The secret is sensitive or not extractable."
 
 // withheld reports whether a value may only be used in the node.
 func withheld(s *fsm.Secret) bool {
-	return slices.Contains(s.Attributes, fsm.SecretAttribute{Name: AttrSensitive, Type: Boolean, Value: "true"}) ||
-		slices.Contains(s.Attributes, fsm.SecretAttribute{Name: AttrExtractable, Type: Boolean, Value: "false"})
+	return slices.Contains(s.Attributes, fsm.SecretAttribute{Name: attrSensitive, Type: Boolean, Value: "true"}) ||
+		slices.Contains(s.Attributes, fsm.SecretAttribute{Name: attrExtractable, Type: Boolean, Value: "false"})
 }
 
 // CASRequired reports whether a new version of a secret has to be [Change.Checked].
 func CASRequired(s *fsm.Secret) bool {
 	return slices.ContainsFunc(s.Attributes, func(a fsm.SecretAttribute) bool {
-		return a.Name == AttrCASRequired && a.Value == "true"
+		return a.Name == attrCASRequired && a.Value == "true"
 	})
 }
 
 func checkCAS(old *fsm.Secret, c *Change) error {
 	if len(c.Add) > 0 && !c.Checked && CASRequired(old) {
-		return fault.Wrap(fault.ConflictException, ErrUnchecked, "The secret has the attribute %s: give CheckAndSet.", AttrCASRequired)
+		return fault.Wrap(fault.ConflictException, ErrUnchecked, "The secret has the attribute %s: give CheckAndSet.", attrCASRequired)
 	}
 	return nil
 }
