@@ -59,7 +59,7 @@ func TestDeletingAKeyring(t *testing.T) {
 	older.call(ann, "ScheduleKeyDeletion", "", cannotDestroy)
 }
 
-func TestAliasOfAMount(t *testing.T) {
+func TestAliasOfAKeyring(t *testing.T) {
 	t.Parallel()
 	l := newGrantLab(t)
 	root, ann := l.root(owner), l.newUser(owner, "ann", statement("Allow", "kms:*", "*"))
@@ -79,7 +79,7 @@ func TestAliasOfAMount(t *testing.T) {
 		{root, "UpdateAlias", "kv/db", older, succeeds},
 		{ann, "DeleteAlias", "kv/db", own, succeeds},
 		{ann, "CreateAlias", "db", guarded, succeeds},
-		{ann, "DeleteAlias", "db", own, succeeds},
+		{ann, "DeleteAlias", "db", own, cannotDestroy},
 	} {
 		members := `"AliasName":"alias/` + step.alias + `","TargetKeyId":"` + step.to.ref().ID + `"`
 		step.to.call(step.who, step.operation, members, step.want)

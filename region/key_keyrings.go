@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/trentkms/trent/fsm"
@@ -18,9 +17,6 @@ import (
 
 // What a key does as the keyring of secrets. Package internal/service/secrets decides who may ask for it.
 
-// mountPrefix begins the aliases by which clients of Vault's KV find their keyrings.
-const mountPrefix = "alias/kv/"
-
 // losesSecrets makes a call that takes all secrets of a guarded keyring from its clients need the
 // permission to destroy them. No SecretId is named, so a right to single secrets is not enough.
 // The key is nil if it is another account's.
@@ -32,13 +28,9 @@ func (r *Resolver) losesSecrets(k *fsm.Key) {
 	}
 }
 
-// leavesKey is for a call that takes an alias from its key. Whoever can do so with the alias of a
-// mount can also put a key of their own in the keyring's place, and read what is stored next.
-func (r *Resolver) leavesKey(a *fsm.Alias) {
-	if strings.HasPrefix(a.Name, mountPrefix) {
-		r.losesSecrets(r.Call.State.Key(a.Account, a.KeyID))
-	}
-}
+// leavesKey is for a call that takes an alias from its key. Whoever can do so with a keyring can
+// also put a key of their own in its place, and read what clients store under that name next.
+func (r *Resolver) leavesKey(a *fsm.Alias) { r.losesSecrets(r.Call.State.Key(a.Account, a.KeyID)) }
 
 // SealValue encrypts a version of a secret under the current material of its keyring.
 func (s *Service) SealValue(ctx context.Context, c *Call, k *fsm.Key, id string, version int64, value shape.Secret) (sealed []byte, err error) {
