@@ -31,11 +31,11 @@ cluster: build ## run a region of three processes behind HAProxy, until Ctrl-C
 tools: ## install what the tests need (SoftHSM2, HAProxy, the AWS CLI)
 	@.ci/tools
 
-# Compiling takes longer than testing. So the tests, and the programs that they build, share one set
-# of flags, and with it the build cache: no debug information, published RSA keys and a cheap PIN.
+# Compiling takes longer than testing. So the tests, the programs that they build and the linters share
+# one set of flags, and with it the build cache: no debug information, published RSA keys, a cheap PIN.
 TEST_FLAGS = -gcflags=all=-dwarf=false -tags=trent_published_rsa,trent_cheap_pin
 .PHONY: quick system
-quick test race integration: export GOFLAGS := $(GOFLAGS) $(TEST_FLAGS)
+quick test race integration vet staticcheck lint apidiff: export GOFLAGS := $(GOFLAGS) $(TEST_FLAGS)
 # make check vets. Many tests wait for elections and timeouts, so more run at a time than there are processors.
 TEST = $(GO) test -vet=off -timeout 20m -parallel 4
 # Whatever is not below integration/ runs in make test, and again in make race.
