@@ -154,7 +154,9 @@ func (h *history) changeRecoveryKey() {
 		h.commit(&fsm.RemoveRecoveryKey{Name: k.Name})
 		return
 	}
-	put := &fsm.PutRecoveryKey{RecoveryKey: fsm.RecoveryKey{Name: fmt.Sprint("recovery-", st.Index()), Public: []byte{1}, From: 1}}
+	synctest.Wait()
+	time.Sleep(time.Millisecond) // no two registrations have the same time
+	put := &fsm.PutRecoveryKey{RecoveryKey: fsm.RecoveryKey{Name: "recovery-a", Public: []byte{1}, From: 1}}
 	for d := range st.DomainKeys() {
 		put.Wrapped = append(put.Wrapped, fsm.WrappedVersion{Version: d.Version, Blob: []byte{1}})
 	}
@@ -385,6 +387,26 @@ func (h *history) heal() {
 			h.Errorf("%s has %v and Status = %+v, want the cursor alone and all shipped", r.name, files, status)
 		}
 	}
+}
+
+// A scheduled snapshot can fall between the removal of a recovery key and its return, and both
+// between two segments.
+func TestReturnOfARecoveryKeyNeedsASnapshot(t *testing.T) {
+	run(t, func(l *lab) {
+		a := l.add("a")
+		h := &history{lab: l, random: rand.New(rand.NewPCG(1, 0)), leader: a.machine, states: map[uint64]*fsm.State{}}
+		h.changeRecoveryKey()
+		time.Sleep(settle)
+		a.shipSnapshot()
+
+		h.changeRecoveryKey()
+		without := a.machine.State().Index()
+		h.changeRecoveryKey()
+		time.Sleep(settle)
+		if !a.shipper.NeedsSnapshot(without) {
+			l.Errorf("NeedsSnapshot(%d) = false, want a snapshot that opens with the recovery key", without)
+		}
+	})
 }
 
 // TestHistories: in whatever order things fail, the target restores to a state that the region

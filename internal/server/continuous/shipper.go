@@ -146,15 +146,16 @@ func (s *Shipper) Close(ctx context.Context) error {
 	return errors.Join(s.cut(ctx, s.local(), 0, true), s.drain(ctx))
 }
 
-// basis is what a chain's snapshot depends on. Older snapshots do not open with a new recovery key, or
-// once their domain key versions are destroyed.
+// basis is what a chain's snapshot depends on. Older snapshots do not open with a new recovery key,
+// or once their domain key versions are destroyed. A recovery key that is registered again counts
+// as new, since a snapshot may have been taken while the key was removed.
 func basis(st *fsm.State) (text string) {
 	for d := range st.DomainKeys() {
 		text = fmt.Sprint(d.Version) // the oldest
 		break
 	}
 	for k := range st.RecoveryKeys() {
-		text += " " + k.Name
+		text += fmt.Sprintf(" %s@%d", k.Name, k.CreatedAt)
 	}
 	return text
 }
