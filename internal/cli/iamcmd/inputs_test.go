@@ -85,3 +85,34 @@ func TestImportOfServiceLinkedRoles(t *testing.T) {
 		}
 	}
 }
+
+// TestRefusedTrustPolicyLeavesTheRole: a mistake in a file neither locks out those who use a role,
+// nor gives them what was meant for others.
+func TestRefusedTrustPolicyLeavesTheRole(t *testing.T) {
+	t.Parallel()
+	c, ctx := clitest.Serve(t).NewAccount(), t.Context()
+	file := func(principal, more string) []byte {
+		return fmt.Appendf(nil, `{"account":"999988887777","roles":[{"name":"r","path":"/","trust":{"Statement":[
+			{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":"arn:aws:iam::999988887777:%s"}}]}%s}]}`,
+			principal, more)
+	}
+	export := func() string {
+		var file strings.Builder
+		if err := iamfile.Export(ctx, c, &file); err != nil {
+			t.Fatal(err)
+		}
+		return file.String()
+	}
+	if err := iamfile.Import(ctx, c, file("root", ""), io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	before := export()
+	const inline = `,"inline":{"p":{"Statement":[{"Effect":"Allow","Action":"kms:*","Resource":"*"}]}}`
+	err := iamfile.Import(ctx, c, file("role/mistyped", inline), io.Discard)
+	if !awsclient.IsCode(err, "MalformedPolicyDocument") {
+		t.Errorf("Import of a role that trusts an unknown one = %v, want MalformedPolicyDocument", err)
+	}
+	if diff := cmp.Diff(before, export()); diff != "" {
+		t.Errorf("the refused import changes the role (-before +after):\n%s", diff)
+	}
+}

@@ -145,7 +145,8 @@ type importer struct {
 	c             *awsclient.Client
 	out           io.Writer
 	from, account string
-	unfinished    []*fileIdentity // roles that do not have their trust policy yet
+	postponed     []*fileIdentity // roles whose trust policy may name a later role
+	lastRound     bool            // all roles exist, so nothing is postponed any more
 }
 
 // Import brings the text of a file into the account, and prints what it creates or changes.
@@ -181,9 +182,10 @@ func Import(ctx context.Context, c *awsclient.Client, text []byte, out io.Writer
 			}
 		}
 	}
-	for _, role := range m.unfinished {
-		if err := m.putTrust(ctx, role, m.trust(role)); err != nil {
-			return fmt.Errorf("role %s: %w; nobody can assume the role until it has a trust policy", role.Name, err)
+	m.lastRound = true
+	for _, role := range m.postponed {
+		if err := m.identity(ctx, "Role", role); err != nil {
+			return fmt.Errorf("role %s: %w", role.Name, err)
 		}
 	}
 	for _, left := range f.Credentials {
@@ -285,13 +287,18 @@ func (m *importer) identity(ctx context.Context, kind string, f *fileIdentity) e
 	}
 	settings := []string{"Description", f.Description, "MaxSessionDuration", strconv.Itoa(max(f.MaxSession, 3600))}
 	in := append([]string{"Path", f.Path}, boundary...)
-	var err error
-	if kind == "Role" {
-		err = m.withTrust(f, func(trust string) error {
-			return call("CreateRole", slices.Concat(in, settings, []string{"AssumeRolePolicyDocument", trust})...)
-		})
-	} else {
-		err = call("Create"+kind, in...)
+	create := func(trust string) error {
+		if kind != "Role" {
+			return call("Create"+kind, in...)
+		}
+		return call("CreateRole", slices.Concat(in, settings, []string{"AssumeRolePolicyDocument", trust})...)
+	}
+	err := create(m.trust(f))
+	// IAM refuses a trust policy that names a role that is yet to be imported. Until the last round,
+	// a new role then trusts nobody, and an existing one stays as it is.
+	refused := awsclient.IsCode(err, "MalformedPolicyDocument") && !m.lastRound
+	if refused {
+		err = create(fmt.Sprintf(trustsNobody, m.account))
 	}
 	exists := awsclient.IsCode(err, "EntityAlreadyExists")
 	if err == nil {
@@ -299,14 +306,19 @@ func (m *importer) identity(ctx context.Context, kind string, f *fileIdentity) e
 	} else if !exists {
 		return err
 	}
+	if refused {
+		m.postponed = append(m.postponed, f)
+		return nil
+	}
 	if boundary != nil {
 		if err := call("Put"+kind+"PermissionsBoundary", boundary...); err != nil {
 			return err
 		}
 	}
 	if exists && kind == "Role" {
-		err := m.withTrust(f, func(trust string) error { return m.putTrust(ctx, f, trust) })
-		if err != nil {
+		err := call("UpdateAssumeRolePolicy", "PolicyDocument", m.trust(f))
+		// A service-linked role always trusts its service.
+		if err != nil && !awsclient.IsCode(err, "UnmodifiableEntity") {
 			return err
 		}
 		if err := call("UpdateRole", settings...); err != nil {
@@ -336,22 +348,5 @@ func (m *importer) identity(ctx context.Context, kind string, f *fileIdentity) e
 	return m.c.IAM(ctx, "Tag"+kind, tags, nil)
 }
 
-// withTrust calls set with a role's trust policy. IAM refuses one that names a role that is yet to
-// be imported: then nobody can assume the role until the end of the import.
-func (m *importer) withTrust(f *fileIdentity, set func(trust string) error) error {
-	err := set(m.trust(f))
-	if !awsclient.IsCode(err, "MalformedPolicyDocument") {
-		return err
-	}
-	m.unfinished = append(m.unfinished, f)
-	return set(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"sts:AssumeRole","Principal":{"AWS":"` +
-		m.account + `"}}]}`)
-}
-
-func (m *importer) putTrust(ctx context.Context, f *fileIdentity, trust string) error {
-	err := m.c.IAM(ctx, "UpdateAssumeRolePolicy", url.Values{"RoleName": {f.Name}, "PolicyDocument": {trust}}, nil)
-	if awsclient.IsCode(err, "UnmodifiableEntity") { // a service-linked role always trusts its service
-		return nil
-	}
-	return err
-}
+const trustsNobody = `{"Version":"2012-10-17","Statement":[` +
+	`{"Effect":"Deny","Action":"sts:AssumeRole","Principal":{"AWS":"%s"}}]}`
