@@ -46,7 +46,9 @@ func (r *run) role(id string, p *properties) (map[string]string, error) {
 		}
 	}
 	now.Role.ID = "new-role-" + id
-	switch live := r.roles[name]; {
+	switch live, namesake := r.roles[name], r.roleLike(name); {
+	case live == nil && namesake != "":
+		err = errFixed("the role "+name, field{name: "RoleName", have: namesake})
 	case live == nil:
 		r.say("create", &m, "role %s", name)
 		r.claimed[m.key] = m.on
@@ -175,6 +177,8 @@ func (r *run) managedPolicy(id string, p *properties) (map[string]string, error)
 	}
 	m.on = holder{kindPolicy, arn}
 	switch live, namesake := r.policies[arn], r.policyNamed(name); {
+	case live == nil && namesake != nil && namesake.Name != name:
+		err = errFixed("the policy "+name, field{name: "ManagedPolicyName", have: namesake.Name})
 	case live == nil && namesake != nil:
 		err = errFixed("the policy "+name, field{name: "Path", have: namesake.Path})
 	case live == nil:
@@ -204,10 +208,20 @@ func (r *run) managedPolicy(id string, p *properties) (map[string]string, error)
 	return map[string]string{"": arn, "PolicyArn": arn}, err
 }
 
-// policyNamed returns the policy that has a name, which is taken whatever the policy's path is.
+// roleLike returns the name of the role that takes a name, in whichever case, or "".
+func (r *run) roleLike(name string) string {
+	for have := range r.roles {
+		if strings.EqualFold(have, name) {
+			return have
+		}
+	}
+	return ""
+}
+
+// policyNamed returns the policy that takes a name, in whichever case and with whichever path.
 func (r *run) policyNamed(name string) *awsclient.PolicyDetail {
 	for _, p := range r.policies {
-		if p.Name == name {
+		if strings.EqualFold(p.Name, name) {
 			return p
 		}
 	}
