@@ -104,7 +104,7 @@ func setDefault[T comparable](v *T, value T) {
 }
 
 // tokenName names the token in errors and logs.
-func (c Config) tokenName() string {
+func (c *Config) tokenName() string {
 	var b []byte
 	if c.TokenLabel != "" {
 		b = fmt.Appendf(b, " label %q", c.TokenLabel)

@@ -86,7 +86,7 @@ func TestChosenToken(t *testing.T) {
 			t.Errorf("case %d: %s: %v", i, c.cfg.tokenName(), got)
 		}
 	}
-	if got := (Config{TokenLabel: "l", Serial: "s", Slot: &seven}).tokenName(); got != `token with label "l" serial "s" slot 7` {
+	if got := (&Config{TokenLabel: "l", Serial: "s", Slot: &seven}).tokenName(); got != `token with label "l" serial "s" slot 7` {
 		t.Error(got)
 	}
 }

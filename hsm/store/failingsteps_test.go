@@ -108,11 +108,14 @@ func TestSessionHistories(t *testing.T) {
 				}
 			}
 			calls.Wait()
-			// A scripted worker answers in order.
+			// Answers to calls that were given up may still come, also after those to later calls.
 			p = answering(t, s)
-			if len(p.places) > 0 {
-				t.Errorf("after the script %s, %d places are taken, want none", script, len(p.places))
-			}
+			testutil.NothingHeld(t, func() map[string]int64 {
+				if n := len(p.places); n > 0 {
+					return map[string]int64{"places after the script " + script: int64(n)}
+				}
+				return nil
+			})
 			p.end(failure(Unreachable, "the test"))
 		}
 		s.Close()
