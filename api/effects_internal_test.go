@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region/shape"
 )
@@ -31,6 +32,17 @@ func TestSecretsInAnswersAreDeclared(t *testing.T) {
 	for _, service := range NewServer(Config{}).queryAPIs {
 		for name, op := range service.Operations {
 			check(name, op.Output(), op.Effects, effect.ReturnsCredential)
+		}
+	}
+}
+
+// TestServedRowsAreKnown: searches and the console know every row that a server has, and not only
+// those of the exported tables.
+func TestServedRowsAreKnown(t *testing.T) {
+	t.Parallel()
+	for name, op := range NewServer(Config{}).ops {
+		if got := effect.OfEvent(audit.EventSourceKMS, name); got != op.Effects {
+			t.Errorf("OfEvent(%s) = %v, want %v as its row declares", name, got, op.Effects)
 		}
 	}
 }

@@ -1,5 +1,6 @@
 // The APIs of the node that has served this page, called with the credentials of the person who has signed in.
 
+import { readsMetadata } from './effects.js';
 import { dropSession, keepSession, keptSession, like, liked } from './saved.js';
 import { narrowed, sign, signerOf, signerWith } from './sigv4.js';
 import { list, parse } from './xml.js';
@@ -224,7 +225,8 @@ export const audit = (target, input) => json('cloudtrail', target, input);
  */
 export async function enrolment(operation, input) {
   const { signer, original = signer, kept } = signedIn();
-  return json('iam', `TrentEnrolment.${operation}`, input, kept && /^(Get|List)/.test(operation) ? signer : original);
+  const reads = readsMetadata['trent.amazonaws.com']?.includes(operation);
+  return json('iam', `TrentEnrolment.${operation}`, input, kept && reads ? signer : original);
 }
 
 /**
@@ -293,7 +295,8 @@ async function result(action, answer) {
 export async function iam(action, input = {}) {
   const { signer, original = signer, kept } = signedIn();
   // A console session may not make every change.
-  return query(kept && /^(Get|List)/.test(action) ? signer : original, 'iam', action, input);
+  const reads = readsMetadata['iam.amazonaws.com']?.includes(action);
+  return query(kept && reads ? signer : original, 'iam', action, input);
 }
 
 /**

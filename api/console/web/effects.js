@@ -76,6 +76,7 @@ export const readsMetadata = {
     'DescribeKey',
     'DescribeMount',
     'DescribeSecret',
+    'ExplainRefusal',
     'GetKeyAccess',
     'GetKeyLastUsage',
     'GetKeyPolicy',

@@ -47,9 +47,10 @@ func operations() [18]operation {
 		{opGet, "Get", 0, secrets.GetSecretValue, 0, effect.UsesKey | effect.ReleasesPlaintext, (*call).get},
 		{opGetAttributes, "GetAttributes", 0, secrets.DescribeSecret, 0, effect.ReadsMetadata, (*call).getAttributes},
 		{opGetAttributeList, "GetAttributeList", 0, secrets.DescribeSecret, 0, effect.ReadsMetadata, (*call).getAttributeList},
-		{0x0D, "AddAttribute", 0, secrets.UpdateSecret, 0, effect.Changes, (*call).addAttribute},
-		{0x0E, "ModifyAttribute", 0, secrets.UpdateSecret, 0, effect.Changes, (*call).modifyAttribute},
-		{0x0F, "DeleteAttribute", 0, secrets.UpdateSecret, 0, effect.Changes, (*call).deleteAttribute},
+		// An attribute can be the date from which, or until which, an object may be used.
+		{0x0D, "AddAttribute", 0, secrets.UpdateSecret, 0, effect.ChangesRights, (*call).addAttribute},
+		{0x0E, "ModifyAttribute", 0, secrets.UpdateSecret, 0, effect.ChangesRights, (*call).modifyAttribute},
+		{0x0F, "DeleteAttribute", 0, secrets.UpdateSecret, 0, effect.ChangesRights, (*call).deleteAttribute},
 		{0x12, "Activate", 0, secrets.UpdateSecret, 0, effect.GrantsRights, (*call).activate},
 		{0x13, "Revoke", 0, secrets.UpdateSecret, 0, effect.RevokesRights, (*call).revoke},
 		{0x14, "Destroy", 0, secrets.DestroySecret, 0, effect.Destroys, (*call).destroy},

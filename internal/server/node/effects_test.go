@@ -52,6 +52,8 @@ func declaredEffects(t *testing.T) *declared {
 		d.event(audit.EventSourceKMS, op.Name, op.Effects)
 		d.writes(op.Name, op.Effects, op.Class == api.Write)
 	}
+	// Each server makes this row for its own audit log. See TestServedRowsAreKnown in package api.
+	d.event(audit.EventSourceKMS, "ExplainRefusal", effect.ReadsMetadata)
 	for _, op := range api.Operations() { // the additions need the permissions of others
 		d.kmsActions(op)
 	}

@@ -31,8 +31,10 @@ var (
 			}
 			return None{}, b.Service.RequireConfirmations(ctx, in.Required)
 		}).irreversibleIf(always)
+	// It performs the request that waits, and so has the effects of all that can wait.
 	ConfirmAct = row("POST /v1/confirmations/{id}", "ConfirmAct", Named,
-		effect.Changes, "operator confirmations confirm", confirm)
+		effect.Exports|effect.ReturnsCredential|effect.ChangesRights|effect.Destroys|effect.Changes,
+		"operator confirmations confirm", confirm)
 	WithdrawAct = row("DELETE /v1/confirmations/{id}", "WithdrawAct", Named,
 		effect.RevokesRights, "operator confirmations withdraw",
 		func(ctx context.Context, b *Backend, in ByID) (None, error) {

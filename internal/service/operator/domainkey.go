@@ -41,8 +41,9 @@ var (
 		func(ctx context.Context, b *Backend, _ None) (*membership.RotationStatus, error) {
 			return b.Members.Rotation(ctx)
 		})
+	// It can register a recovery key too.
 	RotateDomainKey = row("POST /v1/domain-key/rotation", "RotateDomainKey", Policy,
-		effect.RevokesRights|effect.Destroys, "operator rotate-domain-key",
+		effect.Exports|effect.ChangesRights|effect.Destroys, "operator rotate-domain-key",
 		func(ctx context.Context, b *Backend, in membership.RotationRequest) (membership.RotationPlan, error) {
 			plan, err := b.Members.RotateDomainKey(ctx, in)
 			if err == nil && len(plan.Blocked) > 0 && confirmed(ctx) { // else the request would count as done

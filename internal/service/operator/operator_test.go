@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/trentkms/trent/cluster"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/base/errkind"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/federation"
@@ -82,6 +83,21 @@ func TestWhatOneOperatorMayDo(t *testing.T) {
 	slices.Sort(alone)
 	if diff := cmp.Diff(want, alone); diff != "" {
 		t.Errorf("one named operator may (-want +got):\n%s", diff)
+	}
+}
+
+// TestEffectsOfWhatWaits: a confirmation declares all that it can perform, and no row but the
+// snapshot, which is sealed, hands out key material to one operator.
+func TestEffectsOfWhatWaits(t *testing.T) {
+	for _, o := range All() {
+		waits := o.Irreversible != nil || o.Admits
+		if missing := o.Effects &^ ConfirmAct.Effects; waits && missing != 0 {
+			t.Errorf("ConfirmAct can perform %s, want it to declare %v too", o.Action, missing)
+		}
+		exempt := o.Level == Socket || o == SaveSnapshot.Operation || o == ConfirmAct.Operation
+		if o.Effects.Has(effect.Exports|effect.ReleasesPlaintext) && !waits && !exempt {
+			t.Errorf("%s declares %v, want it under the two-person rule", o.Action, o.Effects)
+		}
 	}
 }
 
