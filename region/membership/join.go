@@ -178,7 +178,7 @@ func (m *Members) useToken(ctx context.Context, st *fsm.State, body *fsm.AdmitNo
 		{Name: "node", Value: body.Node.ID}, {Name: "address", Value: body.Node.Address}, tokenNote(body.Digest),
 	}
 	if st.Node(body.Node.ID) != nil {
-		details = append(details, region.Note{Name: "repeated", Value: "true"})
+		details = append(details, repeatedNote)
 	}
 	err := m.service.ProposeOperator(ctx, st, body, region.OperatorEvent{Name: "JoinNode", At: m.service.Now(), Details: details})
 	if err == nil {

@@ -167,6 +167,12 @@ func (m *Members) remove(ctx context.Context, id string) error {
 		return err
 	}
 	if st.Removed(id) {
+		// The leader that removed the node may have been lost before it could record that.
+		ev := m.nodeEvent("RemoveNode", st, id)
+		ev.Details = append(ev.Details, repeatedNote)
+		if err := m.service.RecordEvent(ctx, ev); err != nil {
+			return fmt.Errorf("the node has been removed, but this could not be recorded; repeat the request: %w", err)
+		}
 		return nil
 	}
 	if err := m.checkLastHolder(ctx, st, id); err != nil {

@@ -11,6 +11,9 @@ import (
 
 // The audit records by which an auditor follows a token to its node, and the node to its removal.
 
+// repeatedNote marks the record of a request that had taken effect before.
+var repeatedNote = region.Note{Name: "repeated", Value: "true"}
+
 // tokenNote names a join token by the beginning of its digest, which tells nothing about the
 // secret.
 func tokenNote(digest []byte) region.Note {

@@ -232,6 +232,13 @@ func TestNodeIsFollowedInTheAuditLog(t *testing.T) {
 	if len(calls) != 2 || calls[0].RequestParameters["dryRun"] != "true" || calls[1].RequestParameters["dryRun"] != nil {
 		t.Errorf("records of RemoveMember = %+v, want a dry run and a removal", calls)
 	}
+
+	// As after the loss of the leader that has removed the node.
+	_, again := socket.want(t, http.StatusOK, "DELETE /v1/members/"+id, "")
+	removals := recordsOf(t, first, "RemoveNode", "")
+	if len(removals) != 2 || removals[1].RequestID != again || removals[1].ServiceEventDetails["repeated"] != "true" {
+		t.Errorf("records of RemoveNode = %+v, want a second one for the repeated request", removals)
+	}
 }
 
 // TestSocketWithoutRegion: the node has no state, so no read round can succeed.
@@ -381,19 +388,35 @@ func TestTwoPersonsAdmit(t *testing.T) {
 	}
 	held(ann, "POST /v1/regions/eu-west-1/confirm", "")
 
-	// The token is none, so a request that gets past the rule fails with 503.
-	const accept, token = "POST /v1/regions/accept", `{"token":"a-secret-token"}`
-	ann.want(t, http.StatusServiceUnavailable, accept, `{"token":"a-secret-token","dryRun":true}`)
+	// A region joins another only when the operator who asked repeats the confirmed request.
+	f := clusteredConfig(t)
+	f.Region = "eu-west-2"
+	other := nodetest.Serve(t, f)
+	other.Node.KeepMembership()
+	answer, _ := bySocket(t, other.Node).want(t, http.StatusOK, "POST /v1/regions/tokens", `{"region":"us-east-1"}`)
+	var given operator.Token
+	if err := json.Unmarshal([]byte(answer), &given); err != nil {
+		t.Fatal(err)
+	}
+	const accept = "POST /v1/regions/accept"
+	token := fmt.Sprintf(`{"token":%q}`, given.Token)
+	ann.want(t, http.StatusOK, accept, fmt.Sprintf(`{"token":%q,"dryRun":true}`, given.Token))
 	bob.want(t, http.StatusOK, held(ann, accept, token), "")
 	held(ann, accept, `{"token":"another"}`)
 	held(bob, accept, token)
-	ann.want(t, http.StatusServiceUnavailable, accept, token)
+	if s.Node.Cluster().State().OtherRegion(f.Region) != nil || other.Node.Cluster().State().OtherRegion(s.File.Region) != nil {
+		t.Error("the regions know each other before the confirmed request is repeated")
+	}
+	ann.want(t, http.StatusOK, accept, token)
+	if got := s.Node.Cluster().State().OtherRegion(f.Region); got == nil || got.State != fsm.RegionFederated {
+		t.Errorf("after the repeated request %s is not federated", f.Region)
+	}
 	held(ann, accept, token)
-	if list, _ := bob.want(t, http.StatusOK, "GET /v1/confirmations", ""); strings.Contains(list, "a-secret-token") {
+	if list, _ := bob.want(t, http.StatusOK, "GET /v1/confirmations", ""); strings.Contains(list, given.Token) {
 		t.Error("a waiting request holds its token")
 	}
 	for _, r := range recordsOf(t, s.File, "", "") {
-		if strings.Contains(r.line, "a-secret-token") {
+		if strings.Contains(r.line, given.Token) {
 			t.Errorf("a record of %s holds the token", r.EventName)
 		}
 	}
