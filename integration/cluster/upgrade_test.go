@@ -12,7 +12,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 	"github.com/aws/aws-sdk-go-v2/service/kms/types"
 
+	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/integration/trenttest"
+	"github.com/trentkms/trent/internal/client/awsclient"
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
@@ -30,7 +32,13 @@ func TestUpgradeOfLastRelease(t *testing.T) {
 	t.Parallel()
 	m := today(t)
 	m.binary = releasedProgram(t, trenttest.ThirdRelease)
-	testUpgrade(t, m, nil)
+	testUpgrade(t, m, func(b *balanced) error {
+		credentials := sigv4.Credentials{AccessKeyID: b.key, SecretAccessKey: []byte(b.secret)}
+		root := testutil.Must(awsclient.At(b.front, b.name, credentials, ""))(t)
+		root.HTTP = &http.Client{Transport: b.transport()}
+		key := testutil.Must(b.as(b.key, b.secret).CreateKey(ctx(t), &kms.CreateKeyInput{}))(t)
+		return root.KMS(ctx(t), "GuardKeyring", map[string]any{"KeyId": *key.KeyMetadata.KeyId}, nil)
+	})
 }
 
 func releasedProgram(t *testing.T, commit string) string {
@@ -64,7 +72,7 @@ func testUpgrade(t *testing.T, from manual, newFeature func(*balanced) error) {
 	replace(others[0], now)
 	b.lead(leader) // this version writes what the last old node reads
 	before.check(t)
-	if newFeature != nil && newFeature(b) == nil {
+	if newFeature(b) == nil {
 		t.Error("a feature that the old node does not know was used")
 	}
 	replace(others[0], old)
@@ -77,7 +85,7 @@ func testUpgrade(t *testing.T, from manual, newFeature func(*balanced) error) {
 
 	l.reread(t)
 	before.check(t)
-	b.eventually("the new features of this version become usable", func() bool { return newFeature == nil || newFeature(b) == nil })
+	b.eventually("the new features of this version become usable", func() bool { return newFeature(b) == nil })
 	b.binary = now
 	for _, p := range b.nodes {
 		b.must("audit", "verify", filepath.Join(p.dir, "data", "audit"))
