@@ -1,6 +1,7 @@
 package operatorcmd
 
 import (
+	"encoding/json"
 	"io"
 	"strings"
 	"time"
@@ -63,11 +64,21 @@ func confirmationsConfirmCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error { return terminal.Say(w, "done: %s\n", out) })
+			return f.Print(cmd.OutOrStdout(), out, func(w io.Writer) error { return printConfirmed(w, out) })
 		},
 	}
 	f.Add(cmd)
 	return cmd
+}
+
+// printConfirmed prints a token alone, as the commands that create one do, so that it can go into a
+// file.
+func printConfirmed(w io.Writer, response json.RawMessage) error {
+	var made operator.Token
+	if json.Unmarshal(response, &made) == nil && made.Token != "" {
+		return terminal.Say(w, "%s\n", made.Token)
+	}
+	return terminal.Say(w, "done: %s\n", response)
 }
 
 func confirmationsWithdrawCommand() *cobra.Command {

@@ -66,6 +66,9 @@ func enrolCommand() *cobra.Command {
 				settings = append(settings, [2]string{"VAULT_AUTH_MOUNT", made.LoginMount}, [2]string{"VAULT_ROLE", client.User})
 			} else {
 				text = "# The secret is shown only now. To revoke it: trent vault revoke " + client.User + " " + made.TokenID + "\n" + text
+				if len(client.Mounts)+len(client.Keys) == 0 || client.ExistingUser {
+					text = "# The token has all permissions of the user " + client.User + ", whatever they are.\n" + text
+				}
 				if token := string(made.Token.Bytes()); appRole {
 					settings = append(settings, [2]string{"VAULT_ROLE_ID", client.User}, [2]string{"VAULT_SECRET_ID", token})
 				} else {

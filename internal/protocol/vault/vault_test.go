@@ -264,7 +264,7 @@ func TestCommands(t *testing.T) {
 		return m
 	}
 	first := run(`revoke db (\w+)\nexport VAULT_ADDR='https://h'\nexport VAULT_TOKEN='(.+)'\n$`, "enrol", "db", "--kv", "db", "--address", "https://h")
-	second := run(`VAULT_TOKEN='(.+)'`, "enrol", "db", "--days", "2")
+	second := run(`all permissions of the user db.*VAULT_TOKEN='(.+)'`, "enrol", "db", "--days", "2")
 	run(first[1]+` +20\S+ +never +(never|unknown|not since)`, "tokens", "db")
 	if out := new(strings.Builder); iamfile.Export(t.Context(), l.root, out) != nil || !strings.Contains(out.String(), first[1]) {
 		t.Errorf("Export writes %s, want the token's ID", out)

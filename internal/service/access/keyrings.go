@@ -196,7 +196,7 @@ func (k *keyringCheck) client(i *fsm.Identity) []Warning {
 	p := k.member(i)
 	warning := func(action, resource string) []Warning {
 		return []Warning{{Code: "TransitReachesKeyrings", Message: fmt.Sprintf("The Vault client %s may call %s on %s. "+
-			"Enrol it again, and remove any other policy that allows this.", p.ARN, action, resource)}}
+			"Enrol it again, with --transit names that match no keyring, and remove any other policy that allows this.", p.ARN, action, resource)}}
 	}
 	if !slices.ContainsFunc(slices.Concat(harmfulOnAliases(), harmfulOnKeys()), func(a string) bool { return k.ownPoliciesMay(p, a) }) {
 		return nil // a client of KV alone
