@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -22,15 +23,16 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/trentkms/trent/integration/trenttest"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-// With TRENT_TEST_BINARY=bin/test/trent-d5028fa, which TestBuild of package trenttest builds,
-// the flag writes the stored data again.
-var writeFirstRelease = flag.Bool("write-first-release", false, "write "+firstReleaseData+" with the binary under test")
+// TRENT_TEST_BINARY then names that release's program. TestBuild of package trenttest builds them
+// in bin/test.
+var writeRelease = flag.String("write-release", "", "write the stored data of this release, such as 0.3.0")
 
-const firstReleaseData = "testdata/first-release.tar.gz"
+func releaseData(version string) string { return "testdata/releases/" + version + ".tar.gz" }
 
-// relics are what the first release returned to its clients, in addition to what it stored.
+// relics are what a release returned to its clients, in addition to what it stored.
 type relics struct {
 	Keys              []relic
 	User, Session     login
@@ -58,15 +60,24 @@ func (l login) client(s *trenttest.Server) *kms.Client {
 
 var relicText = []byte("written by the first release")
 
-// TestDataOfFirstRelease: this version opens what the first release has wrapped, sealed and signed in a region: the material of each kind of key,
-// secret access keys, and the tokens that it gave to clients.
-func TestDataOfFirstRelease(t *testing.T) {
-	if *writeFirstRelease {
+// TestDataOfReleases: this version opens what each release has wrapped, sealed and signed in a
+// region: the material of each kind of key, secret access keys, and the tokens that it gave to
+// clients. The releases are those of the changelog, whose first section is the next one.
+func TestDataOfReleases(t *testing.T) {
+	if *writeRelease != "" {
 		writeRelics(t)
 		return
 	}
+	changes := testutil.Must(os.ReadFile("../CHANGELOG.md"))(t)
+	for _, section := range regexp.MustCompile(`(?m)^## (\d+\.\d+\.0)`).FindAllSubmatch(changes, -1)[1:] {
+		version := string(section[1])
+		t.Run(version, func(t *testing.T) { checkRelics(t, version) })
+	}
+}
+
+func checkRelics(t *testing.T, version string) {
 	dir := filepath.Join(t.TempDir(), "data")
-	unpack(t, dir)
+	unpack(t, releaseData(version), dir)
 	var have relics
 	listed, err := os.ReadFile(filepath.Join(dir, "relics.json"))
 	if err == nil {
@@ -201,7 +212,7 @@ func writeRelics(t *testing.T) {
 // pack archives a data directory without the space that its files reserve.
 func pack(t *testing.T, dir string) {
 	t.Helper()
-	f, err := os.Create(firstReleaseData)
+	f, err := os.Create(releaseData(*writeRelease))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,9 +224,9 @@ func pack(t *testing.T, dir string) {
 	}
 }
 
-func unpack(t *testing.T, dir string) {
+func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
-	f, err := os.Open(firstReleaseData)
+	f, err := os.Open(archive)
 	if err != nil {
 		t.Fatal(err)
 	}
