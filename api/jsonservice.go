@@ -113,6 +113,9 @@ func (x *jsonExchange) Throttle(ctx context.Context, r *pipeline.Request, stage 
 
 // Resolve implements pipeline.Operation.
 func (x *jsonExchange) Resolve(_ context.Context, r *pipeline.Request) error {
+	if err := admitToIAM(r.Call.Caller, x.api.Service); err != nil {
+		return err
+	}
 	// A transient row is judged elsewhere: a console session refuses to begin another, and each step
 	// of a composed operation is a call of its own.
 	outlasts := x.op.Effects.May(effect.IssuesCredential) && !x.op.Effects.Has(effect.Transient)

@@ -178,15 +178,21 @@ func (x *queryExchange) Resolve(ctx context.Context, r *pipeline.Request) error 
 const noConsoleCredentials = "A console session cannot create credentials. " +
 	"Sign in again, and do it before you reload the page."
 
+// admitToIAM refuses the credentials of GetSessionToken, which without a second factor are not for
+// IAM.
+func admitToIAM(caller *region.Caller, service string) error {
+	if s := caller.Session; s != nil && s.Console == "" && caller.Kind != region.PrincipalRoleSession && service == "iam" {
+		return authn.Fault(sigv4.UnrecognizedClient())
+	}
+	return nil
+}
+
 // admitSession refuses what temporary credentials may not do, whatever their policies say.
 func (x *queryExchange) admitSession(c *region.Call) error {
 	switch s := c.Caller.Session; {
 	case s == nil:
 	case s.Console == "":
-		if c.Caller.Kind != region.PrincipalRoleSession && x.api.Service == "iam" {
-			// Credentials of GetSessionToken without a second factor are not for IAM.
-			return authn.Fault(sigv4.UnrecognizedClient())
-		}
+		return admitToIAM(c.Caller, x.api.Service)
 	case x.op.Effects.May(effect.IssuesCredential):
 		return iamfault.AccessDenied(noConsoleCredentials)
 	case x.op.Write && c.State.Home() != nil:

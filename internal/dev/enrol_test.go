@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/sigv4"
+	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/client/awsclient"
 	"github.com/trentkms/trent/internal/request/pipeline"
@@ -45,7 +47,8 @@ func TestEnrolment(t *testing.T) {
 	for name, test := range map[string]func(*site){
 		"addresses": printsAddresses, "other users": leavesOtherUsers, "0.3.0": knowsOldClients, "parallel": runsInParallel,
 		"repeated": canBeRepeated, "permissions": needsAllPermissions, "transit": guardsKeyrings, "key policy": namesClients,
-		"remove": listsAndRemoves, "old node": refusesOldNode,
+		"remove": listsAndRemoves, "old node": refusesOldNode, "own policy": leavesOwnPolicy,
+		"sessions": limitsSessions, "endpoint": obeysEndpointPolicy, "guard rail": obeysGuardRail,
 	} {
 		t.Run(name, func(t *testing.T) { test(s.in(t)) })
 	}
@@ -103,6 +106,80 @@ func knowsOldClients(s *site) {
 	s.trent("vault remove old", "user/old is deleted")
 }
 
+// leavesOwnPolicy: a keyring that leaves reading to the account takes no kms:PutKeyPolicy.
+func leavesOwnPolicy(s *site) {
+	policy := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"111122223333"},"Resource":"*",
+		"Action":["kms:*","secrets:Get*","secrets:DescribeSecret"]}}`
+	keyring := s.kms(s.root, "CreateKey", object{"Policy": policy}, "")
+	s.kms(s.root, "CreateAlias", object{"AliasName": "alias/kv/by-hand", "TargetKeyId": keyring}, "")
+	s.as(s.user("iam-admin", "iam:*", "kms:DescribeKey"))
+	token := s.trent("vault enrol by-hand --kv by-hand", "VAULT_TOKEN")
+	s.request(token, "GET by-hand/data/1", 404)
+}
+
+// limitsSessions: temporary credentials can do no more by enrolment than by IAM.
+func limitsSessions(s *site) {
+	admin := s.user("signed-in", "*")
+	answer := testutil.Must(admin.JSON(s.Context(), "sts", "TrentConsole.CreateConsoleSession", []byte("{}")))(s)
+	var console struct{ AccessKeyID, SecretAccessKey, SessionToken string }
+	if err := json.Unmarshal(answer, &console); err != nil {
+		s.Fatal(err)
+	}
+	s.asSession(console.AccessKeyID, console.SecretAccessKey, console.SessionToken)
+	s.trent("vault enrol by-console --transit a", "^error: .*console session cannot create credentials")
+	s.trent("vault enrol signed-in", "^error: .*console session cannot create credentials")
+	s.trent("kmip enrol by-console-too"+s.appliance().flags(), "^error: .*console session cannot create credentials")
+	s.trent("vault list", `\nby-console +0`)
+	s.trent("vault remove by-console", "is deleted")
+
+	var plain struct {
+		ID     string `xml:"Credentials>AccessKeyId"`
+		Secret string `xml:"Credentials>SecretAccessKey"`
+		Token  string `xml:"Credentials>SessionToken"`
+	}
+	if err := admin.STS(s.Context(), "GetSessionToken", map[string][]string{}, &plain); err != nil {
+		s.Fatal(err)
+	}
+	s.asSession(plain.ID, plain.Secret, plain.Token)
+	for _, command := range []string{"vault enrol signed-in", "vault list", "kmip remove by-console-too"} {
+		s.trent(command, "^error: .*security token included in the request is invalid")
+	}
+}
+
+// obeysEndpointPolicy: the policy is asked about the parts, and need not know the whole.
+func obeysEndpointPolicy(s *site) {
+	file := filepath.Join(s.TempDir(), "policy.json")
+	policy := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":"*","Resource":"*",
+		"Action":["iam:GetUser","iam:CreateUser","iam:PutUserPolicy","iam:CreateServiceSpecificCredential","kms:DescribeKey"]}}`
+	if err := os.WriteFile(file, []byte(policy), 0o600); err != nil {
+		s.Fatal(err)
+	}
+	opened := testutil.Must(s.node.OpenListener(&config.Listener{
+		Name: "private", Serves: config.ServesAPI, Address: "127.0.0.1:0", PlainHTTP: true,
+		EndpointID: "vpce-0123456789abcdef0", EndpointPolicyFile: file,
+	}))(s)
+	opened.Start()
+	s.Cleanup(func() { _ = opened.Close() })
+	s.Setenv("AWS_ENDPOINT_URL_IAM", "http://"+opened.Addr().String())
+	s.trent("vault enrol private --transit a", "VAULT_TOKEN")
+	s.trent("vault enrol private --kv private", "^error: .*kms:CreateKey.*endpoint policy")
+	s.trent("vault list", "^error: .*iam:ListEnrolledClients.*endpoint policy")
+	s.trent("vault remove private", "^error: .*iam:DeleteServiceSpecificCredential.*endpoint policy")
+}
+
+// obeysGuardRail binds one caller, since the other cases share the account.
+func obeysGuardRail(s *site) {
+	s.as(s.user("railed", "*"))
+	const rail = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"},
+		{"Effect":"Deny","Action":["kms:CreateKey","iam:CreateServiceSpecificCredential"],"Resource":"*",
+		"Condition":{"ArnLike":{"aws:PrincipalArn":"arn:aws:iam::*:user/railed"}}}]}`
+	if err := s.node.Service().PutGuardrail(s.Context(), "111122223333", "rail", rail); err != nil {
+		s.Fatal(err)
+	}
+	s.trent("vault enrol within --kv within", "^error: .*kms:CreateKey.*service control policy")
+	s.trent("vault enrol within --transit a", "^error: .*iam:CreateServiceSpecificCredential.*service control policy")
+}
+
 func runsInParallel(s *site) {
 	s.trent("kmip enrol shared"+s.appliance().flags(), "user/kmip/shared")
 	for round := range 3 {
@@ -147,11 +224,11 @@ func canBeRepeated(s *site) {
 }
 
 // needsAllPermissions takes each permission away in turn. The enrolment then issues no credential,
-// and somebody who has all can finish it.
+// and somebody who has all can finish it. 0.3.0 needed all of these too.
 func needsAllPermissions(s *site) {
-	common := []string{"iam:GetUser", "iam:CreateUser", "iam:TagUser", "kms:DescribeKey", "kms:CreateKey", "kms:CreateAlias", "kms:PutKeyPolicy"}
+	common := []string{"iam:GetUser", "iam:CreateUser", "kms:DescribeKey", "kms:CreateKey", "kms:CreateAlias", "kms:PutKeyPolicy"}
 	for protocol, needed := range map[string][]string{
-		"kmip":  slices.Concat(common, []string{"iam:UploadSigningCertificate"}),
+		"kmip":  slices.Concat(common, []string{"iam:TagUser", "iam:UploadSigningCertificate"}),
 		"vault": slices.Concat(common, []string{"iam:PutUserPolicy", "iam:CreateServiceSpecificCredential"}),
 	} {
 		complete := s.user(protocol+"-admin", needed...)

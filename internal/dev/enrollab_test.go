@@ -84,6 +84,13 @@ func (s *site) as(c *awsclient.Client) {
 	}
 }
 
+// asSession makes temporary credentials those of commands.
+func (s *site) asSession(id, secret, token string) {
+	s.Setenv("AWS_ACCESS_KEY_ID", id)
+	s.Setenv("AWS_SECRET_ACCESS_KEY", secret)
+	s.Setenv("AWS_SESSION_TOKEN", token)
+}
+
 var tokenPattern = regexp.MustCompile(`trent\.[0-9a-f]{64}`)
 
 // trent runs a command and compares its output, followed by its error, with a pattern. It returns

@@ -2,6 +2,7 @@ package iam
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,6 +41,14 @@ type CreateUserInput struct {
 	UserName            string            `wire:"UserName,required" len:"1..64" pattern:"[\\w+=,.@-]+"`
 	PermissionsBoundary shape.Opt[string] `wire:"PermissionsBoundary" len:"20..2048"`
 	Tags                []region.IAMTag   `wire:"Tags"`
+
+	marks []region.IAMTag `wire:"-"` // see WithMark
+}
+
+// WithMark adds a tag that the server chooses, not the caller, and that needs no permission.
+func (in *CreateUserInput) WithMark(tag region.IAMTag) *CreateUserInput {
+	in.marks = append(in.marks, tag)
+	return in
 }
 
 // Resolve implements Input.
@@ -61,7 +70,7 @@ type UserOutput struct {
 // CreateUser makes a user without credentials and permissions.
 func (s Service) CreateUser(ctx context.Context, c *region.Call, in *CreateUserInput) (*UserOutput, error) {
 	i := fsm.Identity{Account: c.Caller.Account, Type: fsm.IdentityUser, Name: in.UserName, Path: in.Path, CreatedAt: c.Millis()}
-	if err := s.fillIdentity(ctx, c, &i, in.PermissionsBoundary, in.Tags); err != nil {
+	if err := s.fillIdentity(ctx, c, &i, in.PermissionsBoundary, slices.Concat(in.Tags, in.marks)); err != nil {
 		return nil, err
 	}
 	out := &UserOutput{User: s.wholeUser(c.State, &i)}

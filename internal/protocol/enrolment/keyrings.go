@@ -3,6 +3,7 @@ package enrolment
 import (
 	"context"
 	"encoding/json"
+	"path"
 	"slices"
 	"strings"
 
@@ -90,15 +91,23 @@ func indented(doc members) string {
 	return string(text)
 }
 
-// leavesToAccount reports whether a key policy leaves all secrets to the account's identity
+// leavesToAccount reports whether a key policy leaves reading secrets to the account's identity
 // policies, as those of the KV mounts of 0.3.0 do.
 func leavesToAccount(policy, account, root string) bool {
 	_, statements := parse(policy)
 	return slices.ContainsFunc(statements, func(s members) bool {
 		names := principals(s)
-		return s["Condition"] == nil && slices.Contains(texts(s["Action"]), "secrets:*") &&
+		return s["Condition"] == nil && slices.ContainsFunc(texts(s["Action"]), allowsReading) &&
 			(slices.Contains(names, account) || slices.Contains(names, root))
 	})
+}
+
+// allowsReading reports whether an action in a key policy, where "*" does not cover secrets, allows
+// reading values.
+func allowsReading(action string) bool {
+	action = strings.ToLower(action)
+	matches, _ := path.Match(action, strings.ToLower(string(secrets.GetSecretValue))) // false for a bad pattern
+	return matches && strings.HasPrefix(action, "secrets:")
 }
 
 // newPolicy is that of a new keyring. The account's identity policies can allow managing its

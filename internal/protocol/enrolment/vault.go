@@ -224,7 +224,9 @@ func (in *VaultInput) Plan(s *region.Service, c *region.Call, received string, s
 		if i != nil && refusal == nil {
 			return nil, nil
 		}
-		return &iam.CreateUserInput{UserName: in.Name, Path: "/", Tags: []region.IAMTag{enrolledTag}}, refusal
+		// As a tag of the request, the mark would need iam:TagUser, which 0.3.0 did not.
+		user := &iam.CreateUserInput{UserName: in.Name, Path: "/"}
+		return user.WithMark(enrolledTag), refusal
 	}
 	return nil, noStep(step)
 }
