@@ -10,7 +10,9 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/policy"
 )
 
 // PolicyChange is the record of a change that may bear on a decision.
@@ -21,7 +23,10 @@ type PolicyChange struct {
 	By        string    `wire:"By"`
 }
 
-const maxChanges = 20
+const (
+	maxChanges = 20
+	sourceIAM  = "iam.amazonaws.com"
+)
 
 // changes searches the log for changes of what decides a question, since a refusal. Records have whole
 // seconds, so a change in the second of the refusal may have come before it.
@@ -46,29 +51,39 @@ func (find Find) changes(ctx context.Context, s *study, q *question, refusal *ev
 	return "No", all
 }
 
-// bearsOn reports whether a change concerns the policies, grants, tags or aliases that a question reads.
+// bearsOn reports whether a change concerns the guard rails, the key or the identities that a
+// question reads.
 func (s *study) bearsOn(q *question, e *event) bool {
-	has := func(parts ...string) bool {
-		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(e.EventName, part) })
-	}
-	if has("Guardrail") {
+	effects := effect.OfEvent(e.EventSource, e.EventName)
+	switch {
+	case !effects.May(effect.ChangesRights):
+		return false
+	case e.ServiceEventDetails.Guardrail != "":
 		return true
+	case e.EventSource == sourceIAM:
+		return bearsOnIdentities(q, e)
+	case s.key == nil, e.EventSource != audit.EventSourceKMS, effect.OfAction(policy.SecretsPrefix+e.EventName) != 0:
+		return false // no policy reads a secret's attributes
 	}
-	if e.EventSource == audit.EventSourceKMS {
-		return s.key != nil && has("KeyPolicy", "Grant", "agResource", "Alias") &&
-			(e.EventName == "UpdateAlias" || slices.ContainsFunc(e.Resources, func(r struct{ ARN string }) bool { return r.ARN == s.keyARN }))
+	// The record of an alias that moves names only its new key.
+	moved := e.parameter("targetKeyId") != "" && effects.Has(effect.RevokesRights)
+	return moved || slices.ContainsFunc(e.Resources, func(r struct{ ARN string }) bool { return r.ARN == s.keyARN })
+}
+
+// bearsOnIdentities is bearsOn for a change in IAM.
+func bearsOnIdentities(q *question, e *event) bool {
+	if q.facts.Target.Assumed && strings.EqualFold(e.parameter("roleName"), path.Base(q.Resource.ARN)) {
+		return true // also its creation and deletion, with which its trust policy comes and goes
 	}
-	if e.EventName == "CreateRole" || e.EventName == "DeleteRole" { // its trust policy comes and goes with it
-		return q.facts.Target.Assumed && strings.EqualFold(e.parameter("roleName"), path.Base(q.Resource.ARN))
-	}
-	if !has("Policy", "Boundary", "Group", "Tag", "Untag", "UpdateUser") {
+	lead := effect.LeadOf("iam:" + e.EventName)
+	if rules[lead].changes == nil && lead != effect.NotAnalyzed { // such as a change of credentials
 		return false
 	}
 	identities := []*fsm.Identity{q.facts.Target.Identity}
 	if d := q.party.call.Caller.Standing; d != nil {
 		identities = append(append(identities, d.Identity), d.Groups...)
 		name := e.parameter("policyArn")
-		if has("PolicyVersion") && (d.Boundary != nil && d.Boundary.Name == name ||
+		if lead == effect.ByManagedPolicy && (d.Boundary != nil && d.Boundary.Name == name ||
 			slices.ContainsFunc(d.Policies, func(p region.StandingPolicy) bool { return p.Name == name })) {
 			return true
 		}

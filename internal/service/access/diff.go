@@ -70,7 +70,7 @@ func CompareKeyPolicies(svc *region.Service, _ context.Context, c *region.Call, 
 	if s.actions, err = actionsOn(c, s.key, in.Actions); err != nil {
 		return nil, err
 	}
-	out := &CompareKeyPoliciesOutput{KeyARN: s.keyARN, Assumptions: append(slices.Clip(assumptions),
+	out := &CompareKeyPoliciesOutput{KeyARN: s.keyARN, Assumptions: append(slices.Concat(assumptions, s.guardAssumptions()),
 		"Whoever can assume a role gains and loses with it.")}
 	if !in.Marker.Set {
 		out.Warnings = slices.Concat(s.unknownPrincipals(after), s.callerLockout(after), s.warnings(after))

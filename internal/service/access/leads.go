@@ -112,9 +112,8 @@ func (f *paths) reEncryptionHelps(*party) bool {
 }
 
 // gains reports whether a party would get more of an action if its question were changed.
-func (f *paths) gains(p *party, action string, change func(*question) (open func(*policy.Key) bool)) bool {
-	q := f.ask(p, action, f.keyTarget(), f.doc)
-	best := f.analyze(q, change(q))
+func (f *paths) gains(p *party, action string, suppose supposition) bool {
+	best := f.onKeyIf(p, action, f.doc, suppose)
 	if best.Answer == policy.No {
 		return false
 	}

@@ -284,8 +284,7 @@ func (s *study) analyze(q *question, open func(*policy.Key) bool) policy.Analysi
 
 // onKey analyzes an action on the key, under a key policy.
 func (s *study) onKey(p *party, action string, doc *policy.Policy) policy.Analysis {
-	q := s.ask(p, action, s.keyTarget(), doc)
-	return s.analyze(q, q.open)
+	return s.onKeyIf(p, action, doc, func(q *question) func(*policy.Key) bool { return q.open })
 }
 
 // ownPoliciesMay reports whether the party's own side may allow an action at all.

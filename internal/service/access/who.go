@@ -77,7 +77,7 @@ func GetKeyAccess(svc *region.Service, _ context.Context, c *region.Call, in *Ge
 		return nil, err
 	}
 	doc := s.keyPolicy()
-	out = &GetKeyAccessOutput{KeyARN: s.keyARN, Actions: s.actions, Assumptions: slices.Concat(assumptions, pathsAssumptions())}
+	out = &GetKeyAccessOutput{KeyARN: s.keyARN, Actions: s.actions, Assumptions: slices.Concat(assumptions, s.guardAssumptions(), pathsAssumptions())}
 	if !in.Marker.Set {
 		out.Warnings = s.warnings(doc)
 	}

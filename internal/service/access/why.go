@@ -55,6 +55,7 @@ type event struct {
 	UserIdentity                                             struct{ Type, PrincipalID, ARN, AccountID, InvokedBy string }
 	RequestParameters                                        map[string]json.RawMessage
 	Resources                                                []struct{ ARN string }
+	ServiceEventDetails                                      struct{ Guardrail string }
 	TLSDetails                                               *struct{}
 }
 
