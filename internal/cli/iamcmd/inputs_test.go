@@ -51,6 +51,39 @@ func TestInputs(t *testing.T) {
 	})
 }
 
+// TestPermissionsOfEarlierReleases: who could export and import still can, and is told what is left
+// out. A file that agrees with the account gives no remark.
+func TestPermissionsOfEarlierReleases(t *testing.T) {
+	t.Parallel()
+	s, ctx := clitest.Serve(t), t.Context()
+	root := s.NewAccount()
+	file := []byte(`{"policies":[{"name":"p","path":"/","document":{"Statement":[{"Effect":"Deny","Action":"kms:*","Resource":"*"}]}}],
+		"users":[{"name":"u","path":"/","inline":{"own":{"Statement":[{"Effect":"Allow","Action":"iam:*","Resource":"*"},
+		{"Effect":"Deny","Action":["iam:ListPolicyTags","iam:TagPolicy","iam:GetUser"],"Resource":"*"}]}}}]}`)
+	imports := func(c *awsclient.Client, want string) {
+		t.Helper()
+		var said strings.Builder
+		if err := iamfile.Import(ctx, c, file, &said); err != nil || said.String() != want {
+			t.Fatalf("Import = %v and says %q, want %q", err, &said, want)
+		}
+	}
+	imports(root, "created policy p\ncreated user u\n")
+	imports(root, "")
+	var key struct {
+		ID     string `xml:"AccessKey>AccessKeyId"`
+		Secret string `xml:"AccessKey>SecretAccessKey"`
+	}
+	if err := root.IAM(ctx, "CreateAccessKey", url.Values{"UserName": {"u"}}, &key); err != nil {
+		t.Fatal(err)
+	}
+	user := testutil.Must(awsclient.At(s.URL, s.File.Region, clitest.Credentials(key.ID, key.Secret, ""), ""))(t)
+	imports(user, "not compared: the path of the user u, for lack of iam:GetUser\n")
+	var exported strings.Builder
+	if err := iamfile.Export(ctx, user, &exported); err != nil || !strings.Contains(exported.String(), "tags of the policy p: ") {
+		t.Errorf("Export = %v, %s; want the policy's tags among the omissions", err, &exported)
+	}
+}
+
 // TestImportOfServiceLinkedRoles: KMS makes such a role unasked, so many exports have one.
 func TestImportOfServiceLinkedRoles(t *testing.T) {
 	t.Parallel()

@@ -37,10 +37,11 @@ type identityFile struct {
 }
 
 type filePolicy struct {
-	Name        string          `json:"name"`
-	Path        string          `json:"path"`
-	Description string          `json:"description,omitempty"`
-	Document    json.RawMessage `json:"document"`
+	Name        string            `json:"name"`
+	Path        string            `json:"path"`
+	Description string            `json:"description,omitempty"`
+	Document    json.RawMessage   `json:"document"`
+	Tags        map[string]string `json:"tags,omitempty"`
 }
 
 type fileIdentity struct {
@@ -73,7 +74,14 @@ func Export(ctx context.Context, c *awsclient.Client, out io.Writer) error {
 		if i < 0 {
 			return fmt.Errorf("policy %s has no default version", p.ARN)
 		}
-		f.Policies = append(f.Policies, filePolicy{p.Name, p.Path, p.Description, json.RawMessage(p.Versions[i].Document)})
+		tags, err := policyTags(ctx, c, p.ARN)
+		if awsclient.IsCode(err, "AccessDenied") { // earlier releases exported without this permission
+			f.Omissions = append(f.Omissions, fmt.Sprintf("tags of the policy %s: %v", p.Name, err))
+		} else if err != nil {
+			return err
+		}
+		document := json.RawMessage(p.Versions[i].Document)
+		f.Policies = append(f.Policies, filePolicy{p.Name, p.Path, p.Description, document, tags})
 	}
 	for _, list := range []struct {
 		from []awsclient.IdentityDetail
@@ -99,7 +107,7 @@ func Export(ctx context.Context, c *awsclient.Client, out io.Writer) error {
 	if f.Credentials, err = c.UserCredentials(ctx); ctx.Err() != nil {
 		return ctx.Err()
 	} else if err != nil {
-		f.Omissions = []string{"client certificates and tokens: " + err.Error()}
+		f.Omissions = append(f.Omissions, "client certificates and tokens: "+err.Error())
 	}
 	for i := range f.Credentials {
 		f.Credentials[i].Use = awsclient.Use{} // the same identities give the same file
@@ -107,6 +115,20 @@ func Export(ctx context.Context, c *awsclient.Client, out io.Writer) error {
 	e := json.NewEncoder(out)
 	e.SetIndent("", "  ")
 	return e.Encode(f)
+}
+
+// policyTags returns a managed policy's tags, which the list of everything leaves out. They fit one
+// page.
+func policyTags(ctx context.Context, c *awsclient.Client, arn string) (map[string]string, error) {
+	var out struct {
+		Tags []struct{ Key, Value string } `xml:"Tags>member"`
+	}
+	err := c.IAM(ctx, "ListPolicyTags", url.Values{"PolicyArn": {arn}}, &out)
+	tags := map[string]string{}
+	for _, t := range out.Tags {
+		tags[t.Key] = t.Value
+	}
+	return tags, err
 }
 
 // describeRole adds what the list of everything leaves out.
@@ -218,10 +240,13 @@ func (m *importer) policy(ctx context.Context, p *filePolicy) error {
 	if p.Description != "" {
 		in.Set("Description", p.Description)
 	}
-	err := m.c.IAM(ctx, "CreatePolicy", in, nil)
+	var created struct {
+		ARN string `xml:"Policy>Arn"`
+	}
+	err := m.c.IAM(ctx, "CreatePolicy", in, &created)
 	if err == nil {
 		m.say("created policy %s", p.Name)
-		return nil
+		return m.tagPolicy(ctx, created.ARN, p.Tags)
 	}
 	if !awsclient.IsCode(err, "EntityAlreadyExists") {
 		return err
@@ -234,7 +259,46 @@ func (m *importer) policy(ctx context.Context, p *filePolicy) error {
 	if i < 0 {
 		return fmt.Errorf("it exists and is not in the list of policies")
 	}
-	return m.newVersion(ctx, &all.Policies[i], p)
+	have := &all.Policies[i]
+	m.sayKept("path", "policy "+p.Name, have.Path, p.Path)
+	m.sayKept("description", "policy "+p.Name, have.Description, p.Description)
+	if err := m.newVersion(ctx, have, p); err != nil {
+		return err
+	}
+	return m.tagPolicy(ctx, have.ARN, p.Tags)
+}
+
+func (m *importer) tagPolicy(ctx context.Context, arn string, tags map[string]string) error {
+	if len(tags) == 0 {
+		return nil
+	}
+	in := tagValues(tags)
+	in.Set("PolicyArn", arn)
+	return m.c.IAM(ctx, "TagPolicy", in, nil)
+}
+
+// sayKept reports a property of something that exists, if the file gives another value.
+func (m *importer) sayKept(property, of, have, want string) {
+	if want != "" && want != have {
+		m.say("not imported: the %s %q of the %s, which keeps %q", property, want, of, have)
+	}
+}
+
+// comparePath reports an existing identity whose path is not the file's. The import does not move
+// the identity: the path is part of its ARN, so policies would allow or deny other things.
+func (m *importer) comparePath(ctx context.Context, kind string, f *fileIdentity) error {
+	var have struct{ Group, Role, User struct{ Path string } }
+	of := strings.ToLower(kind) + " " + f.Name
+	err := m.c.IAM(ctx, "Get"+kind, url.Values{kind + "Name": {f.Name}}, &have)
+	if awsclient.IsCode(err, "AccessDenied") { // earlier releases imported without this permission
+		m.say("not compared: the path of the %s, for lack of iam:Get%s", of, kind)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	m.sayKept("path", of, have.Group.Path+have.Role.Path+have.User.Path, f.Path)
+	return nil
 }
 
 func (m *importer) newVersion(ctx context.Context, have *awsclient.PolicyDetail, want *filePolicy) error {
@@ -312,6 +376,11 @@ func (m *importer) identity(ctx context.Context, kind string, f *fileIdentity) e
 	}
 	if boundary != nil {
 		if err := call("Put"+kind+"PermissionsBoundary", boundary...); err != nil {
+			return err
+		}
+	}
+	if exists {
+		if err := m.comparePath(ctx, kind, f); err != nil {
 			return err
 		}
 	}

@@ -90,3 +90,9 @@ func (n *Node) AskRisks(ctx context.Context) { n.askRisks(ctx) }
 func (n *Node) AddCertificate(from, to time.Time) {
 	n.certificates.add("api", &certificate{loaded: &tls.Certificate{Leaf: &x509.Certificate{NotBefore: from, NotAfter: to}}})
 }
+
+// AuditStatus is the state of the node's audit log.
+func (n *Node) AuditStatus() audit.Status { return n.audit.Status() }
+
+// ShareAuditLog counts a record of another account, which then has a share of the audit log.
+func (n *Node) ShareAuditLog() { n.limits.audit.Wrote("444455556666", "", 1) }
