@@ -23,7 +23,11 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if err := trenttest.OwnNetwork(); err != nil {
+	_, err := axeSource() // installing needs the machine's network
+	if err == nil {
+		err = trenttest.OwnNetwork()
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "FAIL:", err)
 		os.Exit(1)
 	}
