@@ -22,7 +22,7 @@ const (
 	nameKeys     = "kms:CreateAlias kms:DeleteAlias"
 	random       = "kms:GenerateRandom"
 	createKeys   = random + " kms:CreateKey kms:ListAliases"
-	readSecrets  = "secrets:GetSecretValue secrets:DescribeSecret secrets:ListSecrets"
+	mountReading = "secrets:GetSecretValue secrets:DescribeSecret secrets:ListSecrets"
 	writeSecrets = "secrets:*"
 )
 
@@ -67,7 +67,7 @@ func has(statements []members, actions ...string) bool {
 // for Vault's auto-unseal.
 func hasVaultPolicy(i *fsm.Identity) bool {
 	return slices.ContainsFunc(vaultPolicyOf(i), func(s members) bool {
-		return has([]members{s}, useKeys, manageKeys, readSecrets, writeSecrets) && len(regionsOf(s)) > 0
+		return has([]members{s}, useKeys, manageKeys, mountReading, writeSecrets) && len(regionsOf(s)) > 0
 	})
 }
 
@@ -118,7 +118,7 @@ func (in *VaultInput) policy(old []members, here place, keyrings []string) strin
 // statements allow keyrings by their ARNs, and transit keys by their aliases unless they are
 // keyrings too.
 func (in *VaultInput) statements(here place, keyrings []string) (all []members) {
-	keyActions, secretActions := useKeys, readSecrets
+	keyActions, secretActions := useKeys, mountReading
 	if in.Write {
 		keyActions, secretActions = manageKeys, writeSecrets
 	}
