@@ -28,6 +28,7 @@ func TestWhoKnowsTheGuard(t *testing.T) {
 	} {
 		l.user(tt.user, tt.statements...)
 		as, alias := l.client(l.accessKey(tt.user)), "alias/"+tt.user
+		_, _ = l.Trent(l.ID, l.Secret, "help") // puts the root user back into the environment
 		key := l.keyring(alias, allow("secrets:*")+`,"Principal":{"AWS":"IAM:root"}`)
 		l.kms("CreateSecret", request{"KeyId": key, "SecretId": "db", "NumberOfBytes": 32})
 		for operation, in := range map[string]request{"DeleteAlias": {"AliasName": alias}, "ScheduleKeyDeletion": {"KeyId": key}} {

@@ -26,7 +26,7 @@ import (
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-// richerHSM is of another kind than the embedded HSM, and has one more algorithm for every key.
+// richerHSM is of another kind than the embedded HSM, and has one more algorithm for symmetric keys.
 type richerHSM struct{ hsm.Module }
 
 func (m richerHSM) Info() hsm.Info {
@@ -39,7 +39,10 @@ func (m richerHSM) Capabilities() hsm.Capabilities {
 	can := m.Module.Capabilities()
 	keys := map[hsm.KeyUse][]hsm.Algorithm{}
 	for use, algorithms := range can.Keys {
-		keys[use] = append(slices.Clone(algorithms), 120)
+		keys[use] = algorithms
+		if use.Usage == hsm.UseDerive {
+			keys[use] = append(slices.Clone(algorithms), 120)
+		}
 	}
 	can.Keys = keys
 	return can

@@ -53,7 +53,7 @@ func newSettingsLab(t *testing.T) *settingsLab {
 	key := testutil.Must(publishedrsa.Generate(2048))(t)
 	return &settingsLab{
 		module:   testutil.Must(softhsm.Module())(t),
-		document: testutil.Must(authority.Document(&key.PublicKey, nil, nil))(t),
+		document: testutil.Must(authority.Document(&key.PublicKey, map[int][]byte{0: make([]byte, 48)}, nil))(t),
 		files: map[string]string{
 			"pin": "a test PIN", "token": "marked\n", "roots.pem": string(authority.PEM), "other.pem": selfSigned(t),
 			"vpc.json": `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*",` +
