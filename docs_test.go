@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // page is a Markdown file as a reader sees it: where its headings can be linked to, and what it links to.
@@ -201,6 +202,7 @@ func TestReadPage(t *testing.T) {
 // TestNoAdviceDestroysKeys reads the manual and the product's source. A data directory may hold the embedded HSM and the
 // last copy of the keys, and nodes may share an HSM, so nothing may tell an operator to destroy either unconditionally.
 func TestNoAdviceDestroysKeys(t *testing.T) {
+	testutil.OnlyComputes(t)
 	t.Parallel()
 	unsafe := regexp.MustCompile(`(?i)\b(empty|wipe|delete|erase|remove|clear) (%s and|(the|its|their|this|that) (node's )?(data )?(director(y|ies)|volumes?)\b)` +
 		`|\b(use|with) (an )?empty data director|rebuild this node|\brm -rf? \S*(/var/lib/trent|data)` +

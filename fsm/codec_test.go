@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // sealed puts the right checksum under a changed command.
@@ -307,6 +309,7 @@ func TestCommandTable(t *testing.T) {
 }
 
 func TestEncodeAllocations(t *testing.T) {
+	testutil.OnlyComputes(t)
 	c := Command{ID: CommandID{1}, Body: newKey(account1, 1), Audit: make([]byte, 1500), Reads: []Read{{Doc: DocAccount, Account: account1}}}
 	if n := testing.AllocsPerRun(100, func() {
 		if _, err := Encode(c); err != nil {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 func TestWait(t *testing.T) {
@@ -115,6 +117,7 @@ func TestReadersBesideApply(t *testing.T) {
 }
 
 func TestLookupAllocations(t *testing.T) {
+	testutil.OnlyComputes(t)
 	l := withKeys(t, 1000)
 	s, id := l.state(), keyID(500)
 	if n := testing.AllocsPerRun(1000, func() {

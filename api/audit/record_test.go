@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 func TestRecordSkeletons(t *testing.T) {
@@ -135,6 +137,7 @@ func TestRecordIsCut(t *testing.T) {
 }
 
 func TestAppendJSONDoesNotAllocate(t *testing.T) {
+	testutil.OnlyComputes(t)
 	r := decryptRecord()
 	buf := r.AppendJSON(nil)
 	if n := testing.AllocsPerRun(100, func() { buf = r.AppendJSON(buf[:0]) }); n != 0 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/awsjson"
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/shape"
 )
 
@@ -247,6 +248,7 @@ func TestSecretText(t *testing.T) {
 }
 
 func TestDecodeAllocations(t *testing.T) {
+	testutil.OnlyComputes(t)
 	body := []byte(encryptBody)
 	if got := testing.AllocsPerRun(100, func() {
 		var in encryptInput

@@ -146,6 +146,13 @@ func TestCluster(t *testing.T) {
 		}
 	}
 	until(t, "the cluster does not come back", decrypt)
+	// While one HSM is still away, the store cannot know that a key is missing.
+	until(t, "an HSM does not come back", func() error {
+		if s.Active(ctx).HSMs != 2 {
+			return errors.New("one HSM")
+		}
+		return nil
+	})
 	if err := s.Destroy(ctx, keyID); err != nil {
 		t.Error(err)
 	}

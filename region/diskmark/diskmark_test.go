@@ -67,6 +67,7 @@ func TestMarks(t *testing.T) {
 			time.Sleep(time.Second)
 			applied.Add(1)
 		}
+		synctest.Wait()
 		if module.writes > 8 {
 			t.Errorf("%d writes in an hour", module.writes)
 		}
@@ -98,6 +99,7 @@ func TestTokenThatFails(t *testing.T) {
 		var running sync.WaitGroup
 		running.Go(func() { k.Run(ctx, applied.Load) })
 		time.Sleep(time.Hour)
+		synctest.Wait()
 		if module.writes > 7 || strings.Count(logged.String(), "level=WARN") != module.writes {
 			t.Errorf("%d writes in an hour, and the log says %s", module.writes, &logged)
 		}

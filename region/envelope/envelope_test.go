@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/envelope"
 	"github.com/trentkms/trent/region/shape"
 )
@@ -366,6 +367,7 @@ func BenchmarkParse(b *testing.B) {
 
 // TestAllocations holds the hot path to a handful: the working set, the AES key schedule, GCM, and the output.
 func TestAllocations(t *testing.T) {
+	testutil.OnlyComputes(t)
 	h := header(t, account, uuid, materialID)
 	kdf, c, plaintext := newKDF(material), ec("tenant", "blue"), make([]byte, 32)
 	blob := seal(t, h, c, plaintext)

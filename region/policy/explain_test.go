@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region/work"
 )
 
@@ -139,6 +140,7 @@ func TestExplainGrants(t *testing.T) {
 
 // TestNoAllocations: the common requests cost no garbage.
 func TestNoAllocations(t *testing.T) {
+	testutil.OnlyComputes(t)
 	for name, req := range map[string]*Request{"root": encryptByRoot(t), "user": encryptByUser(t), "conditions": manyStatements(t)} {
 		if !decide(t, req).Outcome.isAllowed() {
 			t.Errorf("%s: refused", name)

@@ -159,9 +159,12 @@ func (c *crowd) checkQueue(q *Queue, restEnds map[flowKey]time.Time) {
 			long++
 		}
 	}
-	if q.Waiting() != len(waiting) || q.running != len(holding) || q.long != long {
+	q.mu.Lock() // a timer ends a rest
+	running, runningLong := q.running, q.long
+	q.mu.Unlock()
+	if q.Waiting() != len(waiting) || running != len(holding) || runningLong != long {
 		c.Fatalf("the queue counts %d who wait and %d turns, %d long, want %d, %d and %d",
-			q.Waiting(), q.running, q.long, len(waiting), len(holding), long)
+			q.Waiting(), running, runningLong, len(waiting), len(holding), long)
 	}
 	free, spare := q.workers-len(holding), 1
 	if q.shared {

@@ -26,7 +26,7 @@ import (
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-// richerHSM is of another kind than the embedded HSM, and has one more algorithm for symmetric keys.
+// richerHSM is of another kind than the embedded HSM, with one more algorithm for symmetric keys.
 type richerHSM struct{ hsm.Module }
 
 func (m richerHSM) Info() hsm.Info {

@@ -89,6 +89,7 @@ func ageTyped(t *testing.T, answers []string, args ...string) []byte {
 
 // TestCeremonyWithAge exchanges keys and shares with the programs age and ssh-keygen.
 func TestCeremonyWithAge(t *testing.T) {
+	testutil.OnlyComputes(t)
 	testutil.NotQuick(t)
 	t.Parallel()
 	const typed = "dia's long passphrase"

@@ -46,6 +46,7 @@ func stored(t testing.TB) (all []*Share) {
 }
 
 func TestThreshold(t *testing.T) {
+	testutil.OnlyComputes(t)
 	t.Parallel()
 	old := stored(t)
 	key := testutil.Must(Combine(old))(t)

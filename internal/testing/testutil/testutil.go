@@ -35,8 +35,8 @@ func NotQuick(t testing.TB) {
 	}
 }
 
-// OnlyComputes leaves a test out of short runs, and so out of the race detector's, where it would
-// take ten times as long and has no concurrency to show.
+// OnlyComputes leaves a test out of short runs, and so out of the race detector's, where it has no
+// concurrency to show, and would take ten times as long or count other allocations.
 func OnlyComputes(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
