@@ -65,7 +65,8 @@ type Shipper struct {
 	wanted  chan struct{}
 	covered atomic.Int64 // milliseconds
 	gaps    atomic.Uint64
-	current atomic.Bool // the cursor has been compared with the state
+	current atomic.Bool             // the cursor has been compared with the state
+	failure atomic.Pointer[Failure] // of the last upload
 	opened  time.Time
 	running sync.WaitGroup
 
@@ -289,8 +290,11 @@ func (s *Shipper) drain(ctx context.Context) error {
 		err := s.cfg.Ship(limit, f.path)
 		cancel()
 		if err != nil {
-			return fmt.Errorf("%s: %w", f.path, err)
+			err = fmt.Errorf("%s: %w", f.path, err)
+			s.failure.Store(&Failure{err, s.region.Now()})
+			return err
 		}
+		s.failure.Store(nil)
 		s.covered.Store(max(s.covered.Load(), f.header.Segment.Covers))
 		s.spool.remove(f.path)
 	}
@@ -342,13 +346,21 @@ type Status struct {
 	// Spooled is the size of the waiting segments. Gaps counts chains begun because entries were lost.
 	Spooled int64
 	Gaps    uint64
+	// Failure is that of the last upload of a segment, nil if it succeeded.
+	Failure *Failure
+}
+
+// Failure is an error and its region time.
+type Failure struct {
+	Err error
+	At  time.Time
 }
 
 // Status never waits for a disk or an HSM.
 func (s *Shipper) Status() Status {
 	queued := s.queue.oldest() // first: entries move from the queue to the spool
 	c, waiting := s.spool.state()
-	st := Status{Covered: time.UnixMilli(s.covered.Load()), Gaps: s.gaps.Load()}
+	st := Status{Covered: time.UnixMilli(s.covered.Load()), Gaps: s.gaps.Load(), Failure: s.failure.Load()}
 	for i := range waiting {
 		st.Spooled += waiting[i].size
 	}

@@ -166,9 +166,11 @@ func (n *Node) shipSnapshot(ctx context.Context, s savedSnapshot) error {
 		ctx, cancel := context.WithTimeout(ctx, afterTimeout)
 		defer cancel()
 		err := n.ship(ctx, s.path)
-		if n.uploadFails.Store(err != nil); err != nil {
+		if err != nil {
+			n.uploadFailure.Store(&continuous.Failure{Err: err, At: n.service.Now()})
 			return err
 		}
+		n.uploadFailure.Store(nil)
 		if err := durable.WriteFile(filepath.Join(n.cfg.DataDir, shippedFile), []byte(s.taken.Format(savedForm))); err != nil {
 			n.log.Warn("the next start will save a snapshot again", "error", err)
 		}

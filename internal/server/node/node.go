@@ -77,12 +77,12 @@ type Node struct {
 	limits    *limits
 	// saved is when the last good snapshot was taken that the node saved by itself, in seconds since 1970, 0 if there is none.
 	saved atomic.Int64
-	// uploadFails is set while the command has not taken the newest snapshot.
-	uploadFails atomic.Bool
-	shipper     *continuous.Shipper // nil without continuous backup
-	others      others
-	peers       atomic.Pointer[peerRisks]
-	started     time.Time
+	// uploadFailure is set while the target has not taken the newest snapshot.
+	uploadFailure atomic.Pointer[continuous.Failure]
+	shipper       *continuous.Shipper // nil without continuous backup
+	others        others
+	peers         atomic.Pointer[peerRisks]
+	started       time.Time
 	// life ends when the node begins to close.
 	life context.Context
 	end  context.CancelFunc

@@ -71,7 +71,7 @@ func (n *Node) noRecentBackup() string {
 }
 
 func (n *Node) backupNotShipped() string {
-	behind := n.uploadFails.Load() || n.shipper != nil && n.shipper.Status().Unshipped > time.Minute
+	behind := n.uploadFailure.Load() != nil || n.shipper != nil && n.shipper.Status().Unshipped > time.Minute
 	if b := n.cfg.Backup; b != nil && len(b.Command) > 0 && !behind {
 		return ""
 	}

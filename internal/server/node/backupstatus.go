@@ -1,0 +1,22 @@
+package node
+
+import (
+	"github.com/trentkms/trent/internal/service/operator"
+)
+
+// backupStatus is what this node knows of its target, nil if it ships nothing. It never waits.
+func (n *Node) backupStatus() *operator.BackupStatus {
+	if b := n.cfg.Backup; b == nil || len(b.Command) == 0 {
+		return nil
+	}
+	status := &operator.BackupStatus{Target: "command", State: operator.BackupUnverified}
+	failure := n.uploadFailure.Load()
+	if failure == nil && n.shipper != nil {
+		failure = n.shipper.Status().Failure
+	}
+	if failure != nil {
+		status.State = operator.BackupFailing
+		status.Error, status.ErrorAt = failure.Err.Error(), failure.At.UTC()
+	}
+	return status
+}
