@@ -18,6 +18,7 @@ import (
 	"github.com/trentkms/trent/internal/server/continuous"
 	"github.com/trentkms/trent/internal/server/node"
 	"github.com/trentkms/trent/internal/server/restore"
+	"github.com/trentkms/trent/internal/server/target"
 	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/membership"
@@ -41,11 +42,15 @@ func (r *simRegion) fromTarget(ctx context.Context) (*continuous.Replayed, error
 		binding, sealed := f.SealedKey()
 		return region.OpenBackupKey(ctx, r.machines[0].token, d.ID, binding, sealed)
 	}
-	path, err := continuous.NewestSnapshot(r.target, r.name, time.Time{})
+	catalog, err := continuous.ReadCatalog(ctx, target.Directory(r.target))
 	if err != nil {
 		return nil, err
 	}
-	h, st, err := node.ReadSnapshot(path, func(f *backup.File) ([]byte, error) {
+	newest, err := catalog.NewestSnapshot(r.name, time.Time{})
+	if err != nil {
+		return nil, err
+	}
+	h, st, err := node.ReadSnapshot(newest.Path, func(f *backup.File) ([]byte, error) {
 		in, err := node.SealedKeyOf(f)
 		if err != nil {
 			return nil, err
@@ -55,7 +60,7 @@ func (r *simRegion) fromTarget(ctx context.Context) (*continuous.Replayed, error
 	if err != nil {
 		return nil, err
 	}
-	return continuous.Replay(ctx, r.target, h, st, time.Time{}, open)
+	return continuous.Replay(ctx, catalog, h, st, time.Time{}, open)
 }
 
 // replayed checks that the target has all that the region had a minute before it was lost, and returns its state.

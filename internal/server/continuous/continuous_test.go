@@ -178,7 +178,7 @@ func (l *lab) replay(until time.Time) (*continuous.Replayed, error) {
 	st := testutil.Must(fsm.ReadSnapshot(&b))(l)
 	h := region.BackupHeader(st)
 	h.CreatedAt = st.Now()
-	return continuous.Replay(l.Context(), l.target, h, st, until,
+	return continuous.Replay(l.Context(), catalogOf(l, l.target), h, st, until,
 		func(_ *backup.DomainKey, f *backup.File) ([]byte, error) { return fileKey(f.SealedKey()) })
 }
 
@@ -515,7 +515,7 @@ func TestMissingKeyIsNotTheSegmentsFault(t *testing.T) {
 	run(t, func(l *lab) {
 		l.add("a")
 		l.change(1, settle)
-		_, err := continuous.Replay(l.Context(), l.target, region.BackupHeader(l.base), l.first(), time.Time{},
+		_, err := continuous.Replay(l.Context(), catalogOf(l, l.target), region.BackupHeader(l.base), l.first(), time.Time{},
 			func(*backup.DomainKey, *backup.File) ([]byte, error) { return nil, continuous.ErrNoDomainKey })
 		if err == nil || !strings.Contains(err.Error(), "give both") || strings.Contains(err.Error(), "move it") {
 			l.Errorf("Replay = %v, want to be asked for the other recovery key", err)
@@ -539,11 +539,11 @@ func TestNewestSnapshotIsNoRehearsal(t *testing.T) {
 	}
 	save("first", 10, 1)
 	want := save("restored", 1<<32, 2)
-	if got, err := continuous.NewestSnapshot(dir, "r", time.Time{}); got != want {
-		t.Errorf("NewestSnapshot = %q, %v, want %q", got, err, want)
+	if got, err := catalogOf(t, dir).NewestSnapshot("r", time.Time{}); err != nil || got.Path != want {
+		t.Errorf("NewestSnapshot = %v, %v, want %q", got, err, want)
 	}
 	later := save("first", 20, 3)
-	if got, err := continuous.NewestSnapshot(dir, "r", time.Time{}); err == nil || !strings.Contains(err.Error(), later) {
-		t.Errorf("NewestSnapshot = %q, %v, want an error that names %s", got, err, later)
+	if got, err := catalogOf(t, dir).NewestSnapshot("r", time.Time{}); err == nil || !strings.Contains(err.Error(), later) {
+		t.Errorf("NewestSnapshot = %v, %v, want an error that names %s", got, err, later)
 	}
 }

@@ -51,6 +51,7 @@ type Replayed struct {
 
 type replay struct {
 	Replayed
+	catalog *Catalog
 	until   time.Time
 	reached bool // State has stopped at until
 	open    OpenFunc
@@ -62,26 +63,27 @@ type replay struct {
 
 type seenEntry struct {
 	fingerprint [sha256.Size]byte
-	in          *found
+	in          *File
 }
 
 type link struct {
-	*found
+	*File
 	digest []byte
 }
 
-// Replay applies the segments in dir to a snapshot's state, as a node would have, and contacts nobody.
-// With an until that is not zero, the result's State stops before the first change from that time on.
-func Replay(ctx context.Context, dir string, snapshot *backup.Header, st *fsm.State, until time.Time, open OpenFunc) (*Replayed, error) {
+// Replay applies the segments of a target to a snapshot's state, as a node would have, and contacts
+// nobody. With an until that is not zero, the result's State stops before the first change from
+// that time on.
+func Replay(ctx context.Context, c *Catalog, snapshot *backup.Header, st *fsm.State, until time.Time, open OpenFunc) (*Replayed, error) {
 	if !before(st.Now(), until) {
 		return nil, fmt.Errorf("the snapshot has changes up to %s; to stop at %s, restore an older one", stamp(time.UnixMilli(st.Now())), stamp(until))
 	}
 	r := &replay{
 		Replayed: Replayed{State: st, Latest: st, Covered: time.UnixMilli(st.Now()), Highest: st.Index()},
-		until:    until, open: open,
+		catalog:  c, until: until, open: open,
 		domains: map[uint32]backup.DomainKey{}, seen: map[uint64]seenEntry{}, chains: map[string]link{},
 	}
-	segments, err := r.list(dir, snapshot)
+	segments, err := r.list(ctx, snapshot)
 	if err != nil {
 		return nil, err
 	}
@@ -90,19 +92,18 @@ func Replay(ctx context.Context, dir string, snapshot *backup.Header, st *fsm.St
 		return nil, err
 	}
 	r.learnDomains()
-	for i := range segments {
+	for _, f := range segments {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		f := &segments[i]
-		if f.header.Segment.After > r.Latest.Index() {
+		if f.Header.Segment.After > r.Latest.Index() {
 			if err := r.hole(f); err != nil {
 				return nil, err
 			}
 			break
 		}
-		if err := r.segment(f, snapshot.Index); err != nil {
-			return nil, segmentError(f.path, err)
+		if err := r.segment(ctx, f, snapshot.Index); err != nil {
+			return nil, segmentError(f.Path, err)
 		}
 	}
 	for d := range r.State.DomainKeys() {
@@ -138,11 +139,11 @@ func (r *replay) learnDomains() {
 }
 
 // missing names the segments of its chain that should come right before f, and is empty if none does.
-func (r *replay) missing(f *found) string {
-	s := f.header.Segment
+func (r *replay) missing(f *File) string {
+	s := f.Header.Segment
 	first := uint64(1)
 	if last, ok := r.chains[s.Chain]; ok {
-		first = last.header.Segment.Number + 1
+		first = last.Header.Segment.Number + 1
 	}
 	switch {
 	case first >= s.Number:
@@ -156,12 +157,12 @@ func (r *replay) missing(f *found) string {
 }
 
 // hole reports that no segment leads to f. That is an error unless until comes before it.
-func (r *replay) hole(f *found) error {
+func (r *replay) hole(f *File) error {
 	what := r.missing(f)
 	if what == "" {
-		what = "the snapshot that began chain " + f.header.Segment.Chain + " is needed, or the segments before that chain"
+		what = "the snapshot that began chain " + f.Header.Segment.Chain + " is needed, or the segments before that chain"
 	}
-	what = fmt.Sprintf("%s: no segment has the entries %d to %d, which come before %s", what, r.Latest.Index()+1, f.header.Segment.After, f.path)
+	what = fmt.Sprintf("%s: no segment has the entries %d to %d, which come before %s", what, r.Latest.Index()+1, f.Header.Segment.After, f.Path)
 	limit := r.Covered.Add(time.Millisecond)
 	if r.until.IsZero() || !r.reached && r.until.After(limit) {
 		return fmt.Errorf("%s. Find it, restore a later snapshot, or give up all later changes with --until %s", what, stamp(limit))
@@ -171,25 +172,25 @@ func (r *replay) hole(f *found) error {
 }
 
 // segment checks a segment against those before it, and applies what is new in it.
-func (r *replay) segment(f *found, snapshot uint64) error {
-	s := f.header.Segment
-	d, known := r.domains[f.header.SealedUnder]
+func (r *replay) segment(ctx context.Context, f *File, snapshot uint64) error {
+	s := f.Header.Segment
+	d, known := r.domains[f.Header.SealedUnder]
 	if !known && s.After < snapshot {
-		r.note("segment %s begins before the snapshot, under a domain key version that was destroyed; it was not read", f.path)
+		r.note("segment %s begins before the snapshot, under a domain key version that was destroyed; it was not read", f.Path)
 		return nil
 	}
 	if !known {
-		return fmt.Errorf("it was altered or belongs to another region: this one has no domain key version %d at that point", f.header.SealedUnder)
+		return fmt.Errorf("it was altered or belongs to another region: this one has no domain key version %d at that point", f.Header.SealedUnder)
 	}
-	entries, digest, err := r.read(f, &d)
+	entries, digest, err := r.read(ctx, f, &d)
 	if err != nil {
 		return err
 	}
 	last, continues := r.chains[s.Chain]
 	switch {
-	case continues && last.header.Segment.Number >= s.Number && !bytes.Equal(last.digest, digest),
-		continues && last.header.Segment.Number == s.Number-1 && !bytes.Equal(last.digest, s.Previous):
-		return fmt.Errorf("it does not follow from %s: their histories diverge, as happens when a disk is rolled back", last.path)
+	case continues && last.Header.Segment.Number >= s.Number && !bytes.Equal(last.digest, digest),
+		continues && last.Header.Segment.Number == s.Number-1 && !bytes.Equal(last.digest, s.Previous):
+		return fmt.Errorf("it does not follow from %s: their histories diverge, as happens when a disk is rolled back", last.Path)
 	case (continues || s.After > snapshot) && r.missing(f) != "":
 		r.note("%s; no change is lost", r.missing(f))
 	}
@@ -200,7 +201,7 @@ func (r *replay) segment(f *found, snapshot uint64) error {
 		now := seenEntry{e.fingerprint(), f}
 		was, ok := r.seen[e.Index]
 		if ok && was.fingerprint != now.fingerprint {
-			return fmt.Errorf("it disagrees with %s about entry %d", was.in.path, e.Index)
+			return fmt.Errorf("it disagrees with %s about entry %d", was.in.Path, e.Index)
 		}
 		if !ok && e.Index > snapshot && e.After < at {
 			return fmt.Errorf("it disagrees with the snapshot or the segments before it about entry %d", e.Index)
@@ -208,7 +209,7 @@ func (r *replay) segment(f *found, snapshot uint64) error {
 		r.seen[e.Index] = now
 	}
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.Index <= at })
-	if err := r.apply(entries, !before(f.header.RegionTime, r.until)); err != nil {
+	if err := r.apply(entries, !before(f.Header.RegionTime, r.until)); err != nil {
 		return err
 	}
 	r.learnDomains()
@@ -218,10 +219,14 @@ func (r *replay) segment(f *found, snapshot uint64) error {
 }
 
 // read decrypts a segment. It also returns the SHA-256 of the file.
-func (r *replay) read(f *found, d *backup.DomainKey) (entries []entry, digest []byte, err error) {
+func (r *replay) read(ctx context.Context, f *File, d *backup.DomainKey) (entries []entry, digest []byte, err error) {
 	hash := sha256.New()
-	err = withFile(f.path, hash, func(file *backup.File) error {
-		if s := file.Header.Segment; s == nil || segmentName(&file.Header) != segmentName(&f.header) {
+	err = r.catalog.Read(ctx, f, func(source io.Reader) error {
+		file, err := backup.Open(io.TeeReader(source, hash))
+		if err != nil {
+			return err
+		}
+		if s := file.Header.Segment; s == nil || segmentName(&file.Header) != segmentName(f.Header) {
 			return errors.New("it changed while it was being read")
 		}
 		key, err := r.open(d, file)
@@ -235,7 +240,7 @@ func (r *replay) read(f *found, d *backup.DomainKey) (entries []entry, digest []
 		}
 		body, err := io.ReadAll(from)
 		if err == nil {
-			entries, err = decodeEntries(body, &f.header)
+			entries, err = decodeEntries(body, f.Header)
 		}
 		return err
 	})

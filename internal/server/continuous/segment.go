@@ -80,34 +80,46 @@ func segmentName(h *backup.Header) string {
 	return fmt.Sprintf("%s.%08d.%d%s", h.Segment.Chain, h.Segment.Number, h.Index, segmentSuffix)
 }
 
-// lastIndexOf returns the last index that a segment's name claims.
-func lastIndexOf(name string) (uint64, bool) {
-	name = strings.TrimSuffix(name, segmentSuffix)
-	index, err := strconv.ParseUint(name[strings.LastIndexByte(name, '.')+1:], 10, 64)
-	return index, err == nil
+// parseName sets what the name of a segment claims, and reports whether the name has that form.
+func (f *File) parseName(name string) bool {
+	parts := strings.Split(strings.TrimSuffix(name, segmentSuffix), ".")
+	chain := len(parts) - 2
+	if chain < 1 {
+		return false
+	}
+	number, numberErr := strconv.ParseUint(parts[chain], 10, 64)
+	index, indexErr := strconv.ParseUint(parts[chain+1], 10, 64)
+	if numberErr != nil || indexErr != nil {
+		return false
+	}
+	f.Chain = strings.Join(parts[:chain], ".")
+	f.Number, f.Index = number, index
+	return f.Chain != ""
 }
 
-// withFile opens a snapshot or a segment for use. Whatever use reads of it also goes to seen.
-func withFile(path string, seen io.Writer, use func(*backup.File) error) error {
+// headerOf reads a file's header, which nothing has authenticated yet.
+func headerOf(from io.Reader, segment bool) (*backup.Header, error) {
+	f, err := backup.Open(from)
+	if err != nil {
+		return nil, err
+	}
+	h := f.Header // a copy, so that the file's buffer is not kept
+	if (h.Segment != nil) != segment {
+		return nil, errors.New("its contents do not match its file name")
+	}
+	return &h, nil
+}
+
+// readHeader reads the header of a file on this machine.
+func readHeader(path string, segment bool) (backup.Header, error) {
 	from, err := os.Open(path) //nolint:gosec // the operator names the directory
 	if err != nil {
-		return err
+		return backup.Header{}, err
 	}
 	defer func() { _ = from.Close() }()
-	f, err := backup.Open(io.TeeReader(from, seen))
+	h, err := headerOf(from, segment)
 	if err != nil {
-		return err
+		return backup.Header{}, err
 	}
-	return use(f)
-}
-
-// readHeader reads a file's header, which nothing has authenticated yet.
-func readHeader(path string, segment bool) (h backup.Header, err error) {
-	err = withFile(path, io.Discard, func(f *backup.File) error {
-		if h = f.Header; (h.Segment != nil) != segment {
-			return errors.New("its contents do not match its file name")
-		}
-		return nil
-	})
-	return h, err
+	return *h, nil
 }

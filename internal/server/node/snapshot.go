@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/server/continuous"
 	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region"
 )
@@ -81,32 +81,5 @@ func ReadSnapshot(path string, open func(*backup.File) ([]byte, error)) (*backup
 		return nil, nil, err
 	}
 	defer func() { _ = from.Close() }()
-	f, err := backup.Open(from)
-	if err != nil {
-		return nil, nil, err
-	}
-	if f.Header.Segment != nil {
-		return nil, nil, fmt.Errorf("%s is a segment of continuous backup, not a snapshot; 'trent operator snapshot restore --dry-run' checks its directory", path)
-	}
-	key, err := open(f)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer clear(key)
-	body, err := f.Body(key)
-	if err != nil {
-		return nil, nil, err
-	}
-	st, err := fsm.ReadSnapshot(body)
-	if err != nil {
-		return nil, nil, err
-	}
-	if _, err := io.Copy(io.Discard, body); err != nil {
-		return nil, nil, err
-	}
-	r, h := st.Region(), &f.Header
-	if r == nil || r.Name != h.Region || r.ClusterID != h.ClusterID || st.Index() != h.Index || st.DomainKey(h.SealedUnder) == nil {
-		return nil, nil, fmt.Errorf("%w: the header belongs to another state", backup.ErrFile)
-	}
-	return h, st, nil
+	return continuous.ReadSnapshot(from, path, open)
 }

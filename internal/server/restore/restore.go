@@ -25,6 +25,7 @@ import (
 	"github.com/trentkms/trent/hsm/soft"
 	"github.com/trentkms/trent/internal/server/continuous"
 	"github.com/trentkms/trent/internal/server/node"
+	"github.com/trentkms/trent/internal/server/target"
 	"github.com/trentkms/trent/region"
 )
 
@@ -108,7 +109,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 		return nil, err
 	}
 	named := r.File
-	if err := r.choose(cfg); err != nil {
+	if err := r.choose(ctx, cfg); err != nil {
 		return nil, err
 	}
 	r.step("Checking the snapshot")
@@ -181,15 +182,23 @@ func (r *Options) step(name string) {
 }
 
 // choose picks the snapshot if File is a directory.
-func (r *Options) choose(cfg *config.File) (err error) {
+func (r *Options) choose(ctx context.Context, cfg *config.File) error {
 	if info, statErr := os.Stat(r.File); statErr == nil && info.IsDir() {
 		r.Segments = cmp.Or(r.Segments, r.File)
-		r.File, err = continuous.NewestSnapshot(r.File, cfg.Region, r.Until)
+		catalog, err := continuous.ReadCatalog(ctx, target.Directory(r.File))
+		if err != nil {
+			return err
+		}
+		newest, err := catalog.NewestSnapshot(cfg.Region, r.Until)
+		if err != nil {
+			return err
+		}
+		r.File = newest.Path
 	}
 	if r.Segments == "" && !r.Until.IsZero() {
 		return exit.Usage(errors.New("--until needs the segments of continuous backup: name their directory instead of the snapshot, or with --segments"))
 	}
-	return err
+	return nil
 }
 
 // read opens the snapshot and replays the segments. It brings the domain key into the HSM unless nothing is to be changed.
@@ -240,7 +249,12 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 	from = &continuous.Replayed{State: st, Latest: st, DomainKeys: h.DomainKeys}
 	if r.Segments != "" {
 		r.step("Replaying the continuous backup")
-		if from, err = continuous.Replay(ctx, r.Segments, h, st, r.Until, open); err != nil {
+		catalog, err := continuous.ReadCatalog(ctx, target.Directory(r.Segments))
+		if err != nil {
+			return nil, nil, err
+		}
+		from, err = continuous.Replay(ctx, catalog, h, st, r.Until, open)
+		if err != nil {
 			return nil, nil, err
 		}
 		var restored Snapshot
