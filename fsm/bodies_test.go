@@ -29,7 +29,7 @@ func goldenCommands() []Command {
 	node := Node{ID: "node-1", Address: "host:1", Transport: []byte{0x13}, Mechanism: 2, FeatureLevel: 1, JoinedAt: 1020, Version: 18}
 	domain4 := domain
 	domain4.Version, domain4.ID, domain4.Active = 4, "domain-4", false
-	recovery := RecoveryKey{"recovery-1", []byte{0x14}, 4, 1023, 2}
+	recovery := RecoveryKey{"recovery-1", []byte{0x14}, 4, 1023, 2, 0}
 	bodies := []Body{
 		&TermStart{"node-1"},
 		&InitRegion{Region{ClusterID: "cluster-1", Name: "us-east-1", Partition: "aws", CreatedAt: 1010, AuditKey: &material, HoldUntil: 1012}, quotas, account, access, domain},
@@ -131,6 +131,7 @@ func goldenCommands() []Command {
 		&RenewLogin{"hash", 1033},
 		&DeleteLogin{"hash"},
 		&BeginTracking{},
+		&RecordRehearsal{"recovery-1", 1034},
 		&CreateAliasedKey{key, "alias/a"},
 	)
 	bodies = append(bodies, goldenSecretBodies()...)
@@ -156,6 +157,9 @@ var unset = map[string]bool{
 	"AdoptHome.Sync.Rows.Identities.Credentials": true,
 
 	"InitRegion.Region.TrackedSince": true, // BeginTracking sets it
+
+	"PutRecoveryKey.RecoveryKey.RehearsedAt": true, // RecordRehearsal sets it
+	"BeginRotation.RecoveryKey.RehearsedAt":  true,
 
 	"PutJoinToken.Token.Node":         true,
 	"PutJoinToken.Token.Key":          true,

@@ -23,6 +23,8 @@ type RecoveryKey struct {
 	CreatedAt int64  `cbor:"4,keyasint"`
 	// Mechanism is the wrapping mechanism (hsm.WrapMechanism).
 	Mechanism uint8 `cbor:"5,keyasint"`
+	// RehearsedAt is when a person last opened a backup with it, 0 if never (RecordRehearsal).
+	RehearsedAt int64 `cbor:"320,keyasint,omitempty"`
 }
 
 // WrappedVersion is a domain key version wrapped for a node or a recovery key.

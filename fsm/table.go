@@ -108,6 +108,7 @@ func commandRows() []commandRow {
 		command(applyConfirmDestroyed, forgotten, since(LevelDomainRotation)),
 		command(applyPutRecoveryKey, forgotten, since(LevelDomainRotation)),
 		command(applyRemoveRecoveryKey, forgotten, since(LevelDomainRotation)),
+		command(applyRecordRehearsal, forgotten, since(LevelRehearsals)),
 		command(applyOperatorEvent, forgotten, since(LevelDomainRotation)),
 		command(applyCreateKey),
 		command(applySetDescription),
