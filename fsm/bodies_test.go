@@ -135,6 +135,7 @@ func goldenCommands() []Command {
 		&CreateAliasedKey{key, "alias/a"},
 	)
 	bodies = append(bodies, goldenSecretBodies()...)
+	bodies = append(bodies, goldenBringBackBodies(key)...)
 	bodies = append(bodies, goldenStoreBodies(key)...)
 	bodies = append(bodies, goldenClusterBodies(key)...)
 	bodies = append(bodies, &ConfirmAdmissions{})
@@ -172,6 +173,18 @@ var unset = map[string]bool{
 	"CreateKey.Key.Set":               true,
 	"CreateKey.Key.Store":             true, // CreateStoreKey has them
 	"CreateKey.Key.External":          true,
+
+	"BringBackKey.Key.Enabled":             true,
+	"BringBackKey.Key.MultiRegion":         true,
+	"BringBackKey.Key.DeletionAt":          true,
+	"BringBackKey.Key.PendingWindowDays":   true,
+	"BringBackKey.Key.Current":             true,
+	"BringBackKey.Key.Set":                 true,
+	"BringBackKey.Key.Store":               true,
+	"BringBackKey.Key.External":            true,
+	"BringBackKey.Key.Materials.Expires":   true,
+	"BringBackMaterials.Materials.Expires": true,
+	"BringBackSecret.Secret.Serial":        true,
 
 	"CreateAliasedKey.Key.DeletionAt":        true,
 	"CreateAliasedKey.Key.PendingWindowDays": true,

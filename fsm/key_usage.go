@@ -47,8 +47,8 @@ func (u *KeyUse) check() error {
 }
 
 // applyLastUsage keeps the latest use of each key. Of two uses at the same time the one that is known already stays,
-// so that the order in which nodes report does not matter more than it must. Uses of keys that are gone are skipped:
-// a key id is not used again, so that they cannot come back to life.
+// so that the order in which nodes report does not matter more than it must. Uses of keys that are
+// gone are skipped.
 func applyLastUsage(t *tx, c *LastUsage) outcome {
 	latest := make(map[KeyRef]int, len(c.Uses)) // looked up, never ranged over
 	for i := range c.Uses {

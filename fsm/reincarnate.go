@@ -17,6 +17,9 @@ type Reincarnation struct {
 	// Keys, and Materials of other keys, were deleted since the state was saved, and are left out.
 	Keys      []KeyRef
 	Materials []MaterialRef
+	// BroughtBack were deleted since and then brought back. They stay, in the state in which keys
+	// return.
+	BroughtBack []KeyRef
 	// Above is the highest index that is known from elsewhere, such as that of the last audit record on the node.
 	Above uint64
 	// NewCA drops the certificate authority that clients trust, too.
@@ -70,6 +73,11 @@ func Reincarnate(s *State, r Reincarnation) (*State, error) {
 				t.removeKey(k)
 			}
 		}); err != nil {
+			return nil, err
+		}
+	}
+	for _, ref := range r.BroughtBack {
+		if err := d.asBroughtBack(ref); err != nil {
 			return nil, err
 		}
 	}

@@ -41,7 +41,8 @@ type Secret struct {
 	Current int64 `cbor:"11,keyasint,omitempty"`
 	// Stored is the number of its versions that are not erased.
 	Stored int64 `cbor:"12,keyasint,omitempty"`
-	// EraseAt is when a destroyed secret is erased, 0 for a live one. Erasing says that this has begun.
+	// EraseAt is when a destroyed secret is erased, 0 for a live one. Erasing says that it
+	// lacks versions: its erasure has begun, or it is still being brought back.
 	EraseAt int64 `cbor:"13,keyasint,omitempty"`
 	Erasing bool  `cbor:"14,keyasint,omitempty"`
 	// Version is the index of the last change of the secret or one of its versions.
@@ -190,7 +191,7 @@ func (l *loader) takeSecretVersion(v *SecretVersion) error {
 // HoldsSecrets reports whether a key can be a keyring: a symmetric customer managed key with
 // generated material, in this region alone.
 func (k *Key) HoldsSecrets() bool {
-	return k.Spec == "SYMMETRIC_DEFAULT" && k.Origin == "AWS_KMS" && k.Manager == managedByCustomer && !k.MultiRegion
+	return k.Spec == "SYMMETRIC_DEFAULT" && k.Origin == originGenerated && k.Manager == managedByCustomer && !k.MultiRegion
 }
 
 func (v *view) keyring(k KeyRef) *Keyring {
@@ -259,7 +260,11 @@ func below(serial int64) int64 {
 
 // DestroyedSecrets yields the destroyed secrets with an id, newest first.
 func (s *State) DestroyedSecrets(k KeyRef, id string) iter.Seq[*Secret] {
-	return while(backwards[Secret](&s.view, tableSecrets, indexDestroyed, namedKey(k.Account, k.ID, id, lastSerial)),
+	return s.destroyedSecrets(k, id)
+}
+
+func (v *view) destroyedSecrets(k KeyRef, id string) iter.Seq[*Secret] {
+	return while(backwards[Secret](v, tableSecrets, indexDestroyed, namedKey(k.Account, k.ID, id, lastSerial)),
 		func(o *Secret) bool { return o.in(k) && o.ID == id })
 }
 

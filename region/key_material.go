@@ -98,6 +98,28 @@ func (s *Service) loadWrapped(ctx context.Context, st *fsm.State, k *fsm.Key, m 
 	return s.cfg.HSM.Load(ctx, wrapped)
 }
 
+// AdoptMaterial returns material of a key in an earlier state of the region, wrapped under the
+// active domain key version of st. The HSM has loaded it. The version that wraps it in the earlier
+// state must be the one that st has under that number.
+func (s *Service) AdoptMaterial(ctx context.Context, st *fsm.State, k *fsm.Key, m fsm.Material) (fsm.Material, error) {
+	if to := st.ActiveDomainKey(); m.Domain != to.Version {
+		wrapped, err := wrappedMaterial(st, k, &m)
+		if err != nil {
+			return m, err
+		}
+		m.Domain = to.Version
+		m.Blob, err = s.rewrapMaterial(ctx, to, wrapped)
+		if err != nil {
+			return m, err
+		}
+	}
+	key, err := s.loadWrapped(ctx, st, k, &m)
+	if err == nil {
+		key.Destroy()
+	}
+	return m, err
+}
+
 // wrappedMaterial is a key's material as an HSM takes it.
 func wrappedMaterial(st *fsm.State, k *fsm.Key, m *fsm.Material) (hsm.Material, error) {
 	d := st.DomainKey(m.Domain)

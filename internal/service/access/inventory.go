@@ -96,12 +96,9 @@ func (s *study) entryOf(k *fsm.Key) KeyEntry {
 		e.RotationPeriodInDays = shape.Some(int64(k.Rotation.PeriodDays))
 	}
 	if allows("ListKeyRotations") {
-		var at int64
-		for i := range k.Materials {
-			at = max(at, k.Materials[i].RotatedAt)
-		}
-		if at > 0 {
-			e.LastRotationDate = shape.Some(region.Millis(at))
+		// A rotation that was brought back may be later, but does not encrypt.
+		if k.Current >= 0 && k.Materials[k.Current].RotatedAt > 0 {
+			e.LastRotationDate = shape.Some(region.Millis(k.Materials[k.Current].RotatedAt))
 		}
 	}
 	if policy, grants := allows("GetKeyPolicy"), allows("ListGrants"); policy && grants {
