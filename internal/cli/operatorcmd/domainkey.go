@@ -1,7 +1,6 @@
 package operatorcmd
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -202,7 +201,7 @@ func recoveryGenerateCommand() *cobra.Command {
 			"key of the region.",
 		Example: "  trent operator recovery-key generate recovery.key --passphrase-file passphrase.txt",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			secret, err := readPassphrase(passphrase, cmd.InOrStdin())
+			secret, err := newPassphrase(cmd, passphrase)
 			if err != nil {
 				return exit.Usage(err)
 			}
@@ -221,27 +220,6 @@ func recoveryGenerateCommand() *cobra.Command {
 	cli.FormatFlag(cmd, &form)
 	passphraseFlag(cmd, &passphrase)
 	return cmd
-}
-
-func passphraseFlag(cmd *cobra.Command, path *string) {
-	cmd.Flags().StringVar(path, "passphrase-file", "", "file with the recovery key's passphrase, or - for standard input")
-}
-
-func readPassphrase(path string, stdin io.Reader) ([]byte, error) {
-	var b []byte
-	var err error
-	switch path {
-	case "":
-		return nil, errors.New("--passphrase-file is required (- reads standard input)")
-	case "-":
-		b, err = io.ReadAll(io.LimitReader(stdin, 4096))
-	default:
-		b, err = os.ReadFile(path)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the passphrase: %w", err)
-	}
-	return []byte(strings.TrimRight(string(b), "\r\n")), nil
 }
 
 func makeRecoveryKey(path string, passphrase []byte) (made recoveryMade, err error) {
@@ -294,26 +272,6 @@ func readPublic(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w; give the FILE.pub of 'recovery-key generate', or the directory or %s of a ceremony", path, err, shares.PublicFile)
 	}
 	return spki, nil
-}
-
-// readRecoveryKey opens the file of a recovery key. It returns nil without a path.
-func readRecoveryKey(path, passphrase string, stdin io.Reader) (*recovery.Key, error) {
-	if path == "" {
-		return nil, nil
-	}
-	file, err := os.ReadFile(path)
-	if err == nil && bytes.Contains(file, []byte("BEGIN AGE ENCRYPTED FILE")) {
-		return nil, exit.Usage(fmt.Errorf("%s is encrypted with age: if it is a custodian's share, give it with --share", path))
-	}
-	secret, unread := readPassphrase(passphrase, stdin)
-	if unread != nil {
-		return nil, exit.Usage(unread)
-	}
-	defer clear(secret)
-	if err != nil {
-		return nil, err
-	}
-	return recovery.Parse(file, secret)
 }
 
 func recoveryRegisterCommand() *cobra.Command {

@@ -95,13 +95,13 @@ func snapshotRestoreCommand() *cobra.Command {
 	return cmd
 }
 
-func readRecoveryKeys(files, passphrases []string, stdin io.Reader) (keys []*recovery.Key, err error) {
+func readRecoveryKeys(cmd *cobra.Command, files, passphrases []string) (keys []*recovery.Key, err error) {
 	for i, file := range files {
 		passphrase := ""
 		if len(passphrases) > 0 {
 			passphrase = passphrases[min(i, len(passphrases)-1)]
 		}
-		key, err := readRecoveryKey(file, passphrase, stdin)
+		key, err := readRecoveryKey(cmd, file, passphrase)
 		if err != nil {
 			return nil, err
 		}

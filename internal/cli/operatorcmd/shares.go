@@ -66,7 +66,7 @@ func (f *shareFlags) use(cmd *cobra.Command, with func([]*shares.Share) error) e
 func (f *shareFlags) keyOr(cmd *cobra.Command, file, passphrase string) (key *recovery.Key, err error) {
 	switch {
 	case len(f.files) == 0:
-		return readRecoveryKey(file, passphrase, cmd.InOrStdin())
+		return readRecoveryKey(cmd, file, passphrase)
 	case file != "" || passphrase != "":
 		return nil, exit.Usage(errors.New("--share cannot be combined with --recovery-key or --passphrase-file; you are prompted for a share's passphrase"))
 	}
@@ -86,7 +86,7 @@ func (f *shareFlags) keysAnd(cmd *cobra.Command, files, passphrases []string) ([
 	}); err != nil {
 		return nil, err
 	}
-	whole, err := readRecoveryKeys(files, passphrases, cmd.InOrStdin())
+	whole, err := readRecoveryKeys(cmd, files, passphrases)
 	return append(keys, whole...), err
 }
 

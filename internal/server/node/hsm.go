@@ -74,8 +74,20 @@ func pinPath(c config.HSM) (string, error) {
 	return filepath.Join(dir, name), nil
 }
 
-// ReadPIN reads the PIN from its source. The caller must wipe it.
+// ReadPIN returns the one PIN that a PKCS#11 token is offered: a second would bring it closer to
+// locking. The caller must wipe it.
 func ReadPIN(c config.HSM) ([]byte, error) {
+	given, err := readPINSource(c)
+	if err != nil || c.PINEnv != "" {
+		return given, err
+	}
+	defer clear(given)
+	return bytes.Clone(bytes.TrimSpace(given)), nil
+}
+
+// readPINSource returns the bytes of the PIN's file or environment variable. The caller must wipe
+// them.
+func readPINSource(c config.HSM) ([]byte, error) {
 	if c.PINEnv != "" {
 		v := os.Getenv(c.PINEnv)
 		if v == "" {
@@ -91,12 +103,10 @@ func ReadPIN(c config.HSM) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the HSM's PIN: %w", err)
 	}
-	pin := bytes.Clone(bytes.TrimSpace(b))
-	clear(b)
-	if len(pin) == 0 {
+	if len(bytes.TrimSpace(b)) == 0 {
 		return nil, exit.Usage(fmt.Errorf("the PIN file %s is empty", c.PINFile))
 	}
-	return pin, nil
+	return b, nil
 }
 
 // MakePINFile writes a random PIN for an embedded HSM that has none yet. If the PIN were lost, so would be the token and all keys, so the

@@ -37,7 +37,7 @@ func SealOf(cfg *config.File, cautious bool, log *slog.Logger) seal.Seal {
 	s := cfg.HSM.Seal
 	switch {
 	case s == nil:
-		return seal.PIN(func() ([]byte, error) { return ReadPIN(cfg.HSM) })
+		return seal.PIN(func() ([]byte, error) { return readPINSource(cfg.HSM) })
 	case s.Kind == "tpm":
 		return seal.TPM{Device: s.Device, PCRs: s.PCRs, Timeout: s.Limit}
 	case s.Kind == "command":

@@ -3,6 +3,8 @@
 package node
 
 import (
+	"cmp"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +15,7 @@ import (
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/pkcs11"
+	"github.com/trentkms/trent/internal/base/passphrase"
 	"github.com/trentkms/trent/internal/server/seal"
 )
 
@@ -84,8 +87,27 @@ func presentPIN[T any](dataDir string, h config.HSM, log *slog.Logger, open func
 			log.Warn("could not store whether the HSM accepted the PIN", "error", err)
 		}
 	}
+	if refused {
+		err = explainPIN(h, err)
+	}
 	if refused && strings.HasPrefix(h.PINFile, config.CredentialsPrefix) {
 		err = exit.Held(err) // systemd writes the file anew at each start, so the next one would present it again
 	}
 	return opened, err
+}
+
+// explainPIN adds to a token's refusal that the PIN had more bytes than a person sees.
+func explainPIN(c config.HSM, refusal error) error {
+	pin, err := ReadPIN(c)
+	if err != nil {
+		return refusal
+	}
+	defer clear(pin)
+	text, _ := passphrase.Text(pin) // nothing, if it is no text
+	defer clear(text)
+	if subtle.ConstantTimeCompare(pin, text) == 1 {
+		return refusal
+	}
+	return fmt.Errorf("%w. The PIN in %s has invisible bytes, such as a byte-order mark or UTF-16, and a token gets it as it is: "+
+		"write it as one line of plain UTF-8", refusal, cmp.Or(c.PINEnv, c.PINFile))
 }

@@ -62,20 +62,26 @@ func parseRecord(b []byte) (r record, err error) {
 }
 
 // Open opens the token at opts.Path with a seal. With opts.Create it makes a token that is missing.
-func Open(ctx context.Context, s Seal, opts soft.Options) (*soft.Module, error) {
+func Open(ctx context.Context, s Seal, opts soft.Options) (m *soft.Module, err error) {
 	token, err := soft.Read(opts.Path)
-	switch {
-	case errors.Is(err, soft.ErrNoToken) && opts.Create:
+	if errors.Is(err, soft.ErrNoToken) && opts.Create {
 		opts.PIN, opts.Record, err = newPIN(ctx, s)
-	case err == nil:
-		opts.PIN, err = pinOf(ctx, s, token)
+		if err != nil {
+			return nil, err
+		}
+		defer clear(opts.PIN)
+		return soft.Open(opts)
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer clear(opts.PIN)
-	opts.Create = token == nil
-	return soft.Open(opts)
+	opts.Create = false
+	err = withPIN(ctx, s, token, func(pin []byte) (err error) {
+		opts.PIN = pin
+		m, err = soft.Open(opts)
+		return err
+	})
+	return m, err
 }
 
 // Check returns what would keep Open from opening the token, even while a node has it open. If there
@@ -92,12 +98,7 @@ func Check(ctx context.Context, s Seal, path string) error {
 	if err != nil {
 		return err
 	}
-	pin, err := pinOf(ctx, s, token)
-	if err != nil {
-		return err
-	}
-	defer clear(pin)
-	return token.Try(pin)
+	return withPIN(ctx, s, token, token.Try)
 }
 
 // Change seals an open token anew. It does not need the old seal.
@@ -108,6 +109,20 @@ func Change(ctx context.Context, m *soft.Module, to Seal) error {
 	}
 	defer clear(pin)
 	return m.Reseal(ctx, pin, record)
+}
+
+// withPIN calls open with the token's PIN. A PIN that a person has written is tried in several
+// spellings: the embedded HSM does not count wrong ones.
+func withPIN(ctx context.Context, s Seal, token *soft.Locked, open func(pin []byte) error) error {
+	if written, ok := s.(PIN); ok && token.Record == nil {
+		return written.try(open)
+	}
+	pin, err := pinOf(ctx, s, token)
+	if err != nil {
+		return err
+	}
+	defer clear(pin)
+	return open(pin)
 }
 
 func pinOf(ctx context.Context, s Seal, token *soft.Locked) ([]byte, error) {
@@ -153,18 +168,6 @@ func randomPIN() []byte {
 	_, _ = rand.Read(pin) // never fails
 	return pin
 }
-
-// PIN is no seal: the function reads the PIN from a file or the environment.
-type PIN func() ([]byte, error)
-
-func (PIN) keeps() string { return "" }
-
-func (p PIN) create(context.Context) ([]byte, record, error) {
-	pin, err := p()
-	return pin, record{}, err
-}
-
-func (p PIN) open(context.Context, record) ([]byte, error) { return p() }
 
 // within runs f, which may hang in a driver or a library, and waits for it no longer than limit. A PIN
 // that comes too late is wiped.

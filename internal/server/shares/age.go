@@ -2,17 +2,21 @@ package shares
 
 import (
 	"bytes"
+	"crypto/hmac"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 	"filippo.io/age/armor"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/trentkms/trent/internal/base/passphrase"
 )
 
 const (
@@ -184,18 +188,34 @@ func (k *keyring) Unwrap(stanzas []*age.Stanza) (key []byte, _ error) {
 	return nil, k.err
 }
 
+// unwrapTyped tries the text of a passphrase, and the bytes as typed, which age and releases up to
+// 0.3.0 take.
+func unwrapTyped(stanzas []*age.Stanza, typed []byte) ([]byte, error) {
+	text, _ := passphrase.Text(typed) // nothing, if it is no text
+	defer clear(text)
+	for _, secret := range slices.CompactFunc([][]byte{text, typed}, hmac.Equal) {
+		id, err := age.NewScryptIdentity(string(secret))
+		if err != nil { // it is empty
+			continue
+		}
+		id.SetMaxWorkFactor(maxWorkFactor)
+		if key, err := id.Unwrap(stanzas); !errors.Is(err, age.ErrIncorrectIdentity) {
+			return key, err
+		}
+	}
+	return nil, age.ErrIncorrectIdentity
+}
+
 func (k *keyring) byPassphrase(stanzas []*age.Stanza) ([]byte, error) {
 	for {
-		passphrase, err := k.prompt.Ask("Passphrase of " + k.path + ": ")
+		typed, err := k.prompt.Ask("Passphrase of " + k.path + ": ")
 		if err != nil {
 			return nil, err
 		}
-		id, err := age.NewScryptIdentity(string(passphrase))
-		if clear(passphrase); err == nil {
-			id.SetMaxWorkFactor(maxWorkFactor)
-			if key, err := id.Unwrap(stanzas); !errors.Is(err, age.ErrIncorrectIdentity) {
-				return key, err
-			}
+		key, err := unwrapTyped(stanzas, typed)
+		clear(typed)
+		if !errors.Is(err, age.ErrIncorrectIdentity) {
+			return key, err
 		}
 		if !k.prompt.Again("The passphrase is wrong.") {
 			return nil, errors.New("the passphrase is wrong")

@@ -2,7 +2,6 @@ package shares
 
 import (
 	"crypto/sha256"
-	"crypto/subtle"
 	"errors"
 	"fmt"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"filippo.io/age"
 
@@ -150,28 +148,12 @@ func (c *Ceremony) Hold(dir string, prompt Prompter) (*Record, error) {
 }
 
 func askNew(name string, prompt Prompter) (age.Recipient, error) {
-	for {
-		first, err := prompt.Ask(name + ", choose a passphrase: ")
-		if err != nil {
-			return nil, err
-		}
-		defer clear(first)
-		mistake := fmt.Sprintf("a passphrase has at least %d characters", recovery.MinPassphrase)
-		if utf8.RuneCount(first) >= recovery.MinPassphrase {
-			second, err := prompt.Ask(name + ", type it again: ")
-			if err != nil {
-				return nil, err
-			}
-			defer clear(second)
-			if subtle.ConstantTimeCompare(first, second) == 1 {
-				return age.NewScryptRecipient(string(first))
-			}
-			mistake = "the two passphrases differ"
-		}
-		if !prompt.Again("Not accepted: " + mistake + ".") {
-			return nil, errors.New(mistake)
-		}
+	text, err := AskNew(prompt, name+", choose a passphrase: ", name+", type it again: ")
+	if err != nil {
+		return nil, err
 	}
+	defer clear(text)
+	return age.NewScryptRecipient(string(text))
 }
 
 // deal makes the key, and returns the files by name.

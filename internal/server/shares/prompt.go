@@ -3,13 +3,17 @@ package shares
 import (
 	"bytes"
 	"context"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"unicode/utf8"
 
 	"golang.org/x/term"
 
+	"github.com/trentkms/trent/hsm/recovery"
+	"github.com/trentkms/trent/internal/base/passphrase"
 	"github.com/trentkms/trent/internal/base/terminal"
 )
 
@@ -29,6 +33,12 @@ func (c Console) terminal() (fd int, ok bool) {
 	}
 	fd = int(f.Fd()) //nolint:gosec // a file descriptor
 	return fd, term.IsTerminal(fd)
+}
+
+// IsTerminal reports whether a person types the answers.
+func (c Console) IsTerminal() bool {
+	_, ok := c.terminal()
+	return ok
 }
 
 // Again lets a person at a terminal try until they interrupt: the other custodians have typed already.
@@ -85,4 +95,45 @@ func (c Console) readLine() ([]byte, error) {
 	}
 	clear(line)
 	return nil, fmt.Errorf("a passphrase has less than %d bytes", maxPassphrase)
+}
+
+// AskNew has a new passphrase typed twice. The caller wipes it.
+func AskNew(prompt Prompter, choose, repeat string) ([]byte, error) {
+	for {
+		text, mistake, err := askTwice(prompt, choose, repeat)
+		if mistake == "" {
+			return text, err
+		}
+		if !prompt.Again("Not accepted: " + mistake + ".") {
+			return nil, errors.New(mistake)
+		}
+	}
+}
+
+// askTwice returns the passphrase, or the mistake that a person can correct.
+func askTwice(prompt Prompter, choose, repeat string) (_ []byte, mistake string, _ error) {
+	first, err := prompt.Ask(choose)
+	if err != nil {
+		return nil, "", err
+	}
+	defer clear(first)
+	text, err := passphrase.Text(first)
+	defer clear(text)
+	if err != nil && len(first) > 0 {
+		return nil, "the passphrase cannot be used: " + err.Error(), nil
+	}
+	if utf8.RuneCount(text) < recovery.MinPassphrase {
+		return nil, fmt.Sprintf("a passphrase has at least %d characters", recovery.MinPassphrase), nil
+	}
+	second, err := prompt.Ask(repeat)
+	if err != nil {
+		return nil, "", err
+	}
+	defer clear(second)
+	again, _ := passphrase.Text(second) // nothing, if it is no text
+	defer clear(again)
+	if subtle.ConstantTimeCompare(text, again) != 1 {
+		return nil, "the two passphrases differ", nil
+	}
+	return bytes.Clone(text), "", nil
 }
