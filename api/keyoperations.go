@@ -28,7 +28,7 @@ func keyOperations() []*Operation {
 			Response: RespondKeyARN,
 		}, service.CreateAlias),
 		repeatable(define(Row{
-			Name: "CreateKey", Class: Write, Effects: effect.Changes,
+			Name: "CreateKey", Class: Write, Effects: effect.AddsMaterial,
 			States: keystate.Keyless, Rate: 5, Conditions: "OfTags OfNewKey",
 			Errors: []fault.Code{
 				fault.MalformedPolicyDocumentException, fault.DependencyTimeoutException, fault.InvalidArnException,

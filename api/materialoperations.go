@@ -43,7 +43,7 @@ func materialOperations() []*Operation {
 			Request: []string{"KeyId", "WrappingAlgorithm", "WrappingKeySpec"},
 		}, service.GetParametersForImport),
 		repeatable(define(Row{
-			Name: "ImportKeyMaterial", Class: Write, Effects: effect.Changes, Lead: effect.NotAnalyzed,
+			Name: "ImportKeyMaterial", Class: Write, Effects: effect.AddsMaterial, Lead: effect.NotAnalyzed,
 			States: keystate.Importable, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey ExpirationModel ValidTo",
 			Errors: also(
 				ofKey, fault.UnsupportedOperationException, fault.InvalidCiphertextException, fault.IncorrectKeyMaterialException,
@@ -63,7 +63,7 @@ func materialOperations() []*Operation {
 			Request: []string{"KeyId", "IncludeKeyMaterial", "Limit", "Marker"},
 		}, service.ListKeyRotations),
 		repeatable(define(Row{
-			Name: "RotateKeyOnDemand", Class: Write, Effects: effect.Changes,
+			Name: "RotateKeyOnDemand", Class: Write, Effects: effect.AddsMaterial,
 			States: keystate.RotatesOnDemand, Rate: 5, Quota: QuotaOfChanges, Conditions: "OfKey",
 			Errors:   also(ofRotation, fault.LimitExceededException, fault.ConflictException),
 			Request:  []string{"KeyId"},

@@ -32,6 +32,9 @@ const (
 	Destroys
 	// Rescues calls off a destruction.
 	Rescues
+	// AddsMaterial stores key material or a secret's value. What clients encrypt with it cannot be
+	// read in a region that has lost the change.
+	AddsMaterial
 	// Changes is any other change of the state.
 	Changes
 	// Transient stands beside other effects that a restore need not report: they end by themselves,
@@ -48,7 +51,7 @@ const (
 // names are those of the constants, by bit.
 var names = [...]string{
 	"ReadsMetadata", "UsesKey", "ReleasesPlaintext", "Exports", "ReturnsCredential", "AcceptsCredential",
-	"GrantsRights", "RevokesRights", "Destroys", "Rescues", "Changes", "Transient",
+	"GrantsRights", "RevokesRights", "Destroys", "Rescues", "AddsMaterial", "Changes", "Transient",
 }
 
 // Has reports whether s has any of some effects.
@@ -59,7 +62,7 @@ func (s Set) May(some Set) bool { return s == 0 || s.Has(some) }
 
 // ReadOnly reports whether the operation is known to leave the state as it is.
 func (s Set) ReadOnly() bool {
-	return !s.May(AcceptsCredential | ChangesRights | Destroys | Rescues | Changes)
+	return !s.May(AcceptsCredential | ChangesRights | Destroys | Rescues | AddsMaterial | Changes)
 }
 
 // String returns the set as a Go expression.

@@ -39,10 +39,10 @@ type operation struct {
 // operations is a function, since Query reads the table that it is in.
 func operations() [18]operation {
 	return [...]operation{
-		{0x01, "Create", 0, "", 1, effect.UsesKey | effect.Changes, (*call).create},
-		{0x02, "CreateKeyPair", 0, "", 2, effect.UsesKey | effect.Changes, (*call).createKeyPair},
-		{0x03, "Register", 0, "", 1, effect.UsesKey | effect.Changes, (*call).register},
-		{0x04, "ReKey", 0, secrets.UpdateSecret, 1, effect.UsesKey | effect.RevokesRights, (*call).rekey},
+		{0x01, "Create", 0, "", 1, effect.UsesKey | effect.AddsMaterial, (*call).create},
+		{0x02, "CreateKeyPair", 0, "", 2, effect.UsesKey | effect.AddsMaterial, (*call).createKeyPair},
+		{0x03, "Register", 0, "", 1, effect.UsesKey | effect.AddsMaterial, (*call).register},
+		{0x04, "ReKey", 0, secrets.UpdateSecret, 1, effect.UsesKey | effect.AddsMaterial | effect.RevokesRights, (*call).rekey},
 		{opLocate, "Locate", 0, secrets.ListSecrets, 0, effect.ReadsMetadata, (*call).locate},
 		{opGet, "Get", 0, secrets.GetSecretValue, 0, effect.UsesKey | effect.ReleasesPlaintext, (*call).get},
 		{opGetAttributes, "GetAttributes", 0, secrets.DescribeSecret, 0, effect.ReadsMetadata, (*call).getAttributes},

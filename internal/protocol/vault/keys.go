@@ -19,9 +19,9 @@ import (
 // keyRoutes are those below keys/NAME.
 var keyRoutes = map[string]route{
 	"read ":        {event: "DescribeKey", effects: effect.ReadsMetadata, prepare: readKey},
-	"write ":       {event: "CreateKey", effects: effect.Changes, prepare: createKey},
+	"write ":       {event: "CreateKey", effects: effect.AddsMaterial, prepare: createKey},
 	"delete ":      {event: "ScheduleKeyDeletion", effects: effect.Destroys, prepare: deleteKey},
-	"write rotate": {event: "RotateKeyOnDemand", effects: effect.Changes, prepare: rotateKey},
+	"write rotate": {event: "RotateKeyOnDemand", effects: effect.AddsMaterial, prepare: rotateKey},
 	"write config": {event: "TagResource", effects: effect.ChangesRights, prepare: configureKey},
 }
 

@@ -21,7 +21,7 @@ import (
 var kvRoutes = map[string]route{
 	"read config":     {event: "DescribeMount", effects: effect.ReadsMetadata, prepare: readConfig},
 	"read data":       {event: "GetSecretValue", effects: effect.UsesKey | effect.ReleasesPlaintext, prepare: readData},
-	"write data":      {event: "PutSecretValue", effects: effect.UsesKey | effect.Changes, prepare: writeData},
+	"write data":      {event: "PutSecretValue", effects: effect.UsesKey | effect.AddsMaterial, prepare: writeData},
 	"delete data":     {event: "DestroySecret", effects: effect.Destroys, prepare: markVersions(secrets.DestroySecret, softDelete, true)},
 	"write delete":    {event: "DestroySecret", effects: effect.Destroys, prepare: markVersions(secrets.DestroySecret, softDelete, false)},
 	"write undelete":  {event: "UndeleteSecret", effects: effect.Rescues, prepare: markVersions(secrets.UndeleteSecret, undelete, false)},

@@ -138,7 +138,7 @@ func upsert(x *exchange) (plan, error) {
 		p.do = func(ctx context.Context, _ any) (any, error) { return x.part(ctx, item, values) }
 	}
 	return plan{parts: true, do: func(ctx context.Context, _ any) (any, error) {
-		if _, err := x.part(ctx, route{event: "CreateKey", effects: effect.Changes, name: x.route.name, prepare: ensureKey}, nil); err != nil {
+		if _, err := x.part(ctx, route{event: "CreateKey", effects: effect.AddsMaterial, name: x.route.name, prepare: ensureKey}, nil); err != nil {
 			return nil, err
 		}
 		return p.do(ctx, nil)

@@ -213,6 +213,7 @@ func (d *declared) manual() string {
 		{effect.IssuesCredential, "Issues a credential"},
 		{effect.ChangesRights, "Changes rights"},
 		{effect.Destroys, "Destroys"},
+		{effect.AddsMaterial, "Adds key material or a secret's value"},
 	} {
 		fmt.Fprintf(&b, "\n## %s\n\n| source | operations |\n|---|---|\n", section.title)
 		d.bySource(section.effects, func(source string, names []string) {

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/hex"
@@ -35,6 +36,8 @@ type history struct {
 	// Revoked are changes that took something away from somebody. The restore gives it back, so they must be repeated. Lost are the other
 	// changes.
 	Revoked, Lost []Change
+	// LostMaterial are those of Lost that added key material or a secret's value.
+	LostMaterial []Change
 	// Federated are the regions that this one has federated with since the snapshot and is still federated with.
 	Federated []string
 	// Gaps say why the audit logs may be incomplete.
@@ -191,28 +194,30 @@ func (t *history) add(r *record) {
 	}
 	var details detailFields
 	_ = json.Unmarshal(r.Details, &details) // many records have none, or other ones
-	switch ref, ok := keyOfARN(arn); {
-	case ok && r.EventName == "DeleteKey":
+	ref, ofKey := keyOfARN(arn)
+	material, err := hex.DecodeString(r.Response.KeyMaterialID + details.KeyMaterialID)
+	ofMaterial := ofKey && err == nil && len(material) > 0
+	switch {
+	case ofKey && r.EventName == "DeleteKey": // a key is left out on no weaker evidence than this name
 		t.Keys = append(t.Keys, ref)
 		return
-	case ok && (r.EventName == "DeleteImportedKeyMaterial" || r.EventName == "DeleteExpiredKeyMaterial"):
-		if id, err := hex.DecodeString(r.Response.KeyMaterialID + details.KeyMaterialID); err == nil && len(id) > 0 {
-			t.Materials = append(t.Materials, fsm.MaterialRef{Key: ref, ID: id})
-			return
-		}
-	case ok && r.EventName == "ImportKeyMaterial":
-		// The deleted material came back. It is the same material, since its id is its fingerprint.
-		if id, err := hex.DecodeString(r.Response.KeyMaterialID); err == nil {
-			t.Materials = slices.DeleteFunc(t.Materials, func(m fsm.MaterialRef) bool { return m.Key == ref && string(m.ID) == string(id) })
-		}
-	case r.byOperator():
+	case ofMaterial && effects.Has(effect.Destroys):
+		t.Materials = append(t.Materials, fsm.MaterialRef{Key: ref, ID: material})
+		return
+	case ofMaterial && effects.Has(effect.AddsMaterial):
+		// If it was deleted, it came back. It is the same material, since its id is its fingerprint.
+		t.Materials = slices.DeleteFunc(t.Materials, func(m fsm.MaterialRef) bool {
+			return m.Key == ref && bytes.Equal(m.ID, material)
+		})
+	}
+	if r.byOperator() {
 		t.federation(r.EventName, details.Region)
 		c := Change{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: operatorAgent, Request: r.Details}
-		t.list(c, revokes(effects) && !details.grants())
+		t.list(c, effects, revokes(effects) && !details.grants())
 		return
 	}
 	c := Change{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: r.UserIdentity.ARN, Request: r.Request}
-	t.list(c, revokes(effects))
+	t.list(c, effects, revokes(effects))
 }
 
 // federation notes which region this one has federated with or unfederated from.
@@ -246,12 +251,18 @@ func revokes(effects effect.Set) bool {
 	return effects.May(effect.RevokesRights | effect.Destroys | effect.Rescues)
 }
 
-// list adds a change to the report.
-func (t *history) list(c Change, revoked bool) {
+// list adds a change to the report. One that both revokes and adds material, like KMIP's Re-key, is
+// in both lists: repeating it makes other material.
+func (t *history) list(c Change, effects effect.Set, revoked bool) {
+	material := effects.Has(effect.AddsMaterial)
 	if revoked {
 		t.Revoked = append(t.Revoked, c)
-	} else {
+	}
+	if material || !revoked {
 		t.Lost = append(t.Lost, c)
+	}
+	if material {
+		t.LostMaterial = append(t.LostMaterial, c)
 	}
 }
 

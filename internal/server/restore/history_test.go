@@ -79,6 +79,9 @@ func TestHistory(t *testing.T) {
 	if s := names(got.Lost); s != "ImportKeyMaterial CreateKey CreatePolicy ShareIdentities " {
 		t.Errorf("lost: %s", s)
 	}
+	if s := names(got.LostMaterial); s != "ImportKeyMaterial CreateKey " {
+		t.Errorf("lost material: %s", s)
+	}
 	if s := string(got.Revoked[5].Request); s != `{"region":"eu-west-1","allow":"false"}` {
 		t.Errorf("what an operator did: %s", s)
 	}

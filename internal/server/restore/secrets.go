@@ -15,17 +15,20 @@ func (t *history) addSecret(r *record, keyring string) bool {
 	if json.Unmarshal(r.Notes, &notes) != nil || notes["secretChange"] == nil {
 		return false
 	}
+	var effects effect.Set
 	revoked := false
 	for name, value := range notes {
 		actions, _ := value.(string)
 		for action := range strings.SplitSeq(actions, ",") {
-			if strings.HasPrefix(name, "secretChange") && revokes(effect.OfAction(policy.SecretsPrefix+action)) {
-				revoked = true
+			if strings.HasPrefix(name, "secretChange") {
+				ofAction := effect.OfAction(policy.SecretsPrefix + action)
+				effects |= ofAction
+				revoked = revoked || revokes(ofAction)
 			}
 		}
 	}
 	t.list(Change{
 		Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: keyring, Principal: r.UserIdentity.ARN, Request: r.Notes,
-	}, revoked)
+	}, effects, revoked)
 	return true
 }

@@ -14,7 +14,7 @@ func TestSecretsInTheReport(t *testing.T) {
 		{"PutSecretValue", `{"secretId":"a","secretChange":"PutSecretValue","secretVersion":"2"}`, 1, 0},
 		{"DestroySecret", `{"secretId":"a","secretChange":"DestroySecret"}`, 0, 1},
 		{"UndeleteSecret", `{"secretId":"a","secretChange":"UndeleteSecret"}`, 0, 1},
-		{"ReKey", `{"secretId":"b","secretId2":"a","secretChange":"CreateSecret","secretChange2":"UpdateSecret"}`, 0, 1},
+		{"ReKey", `{"secretId":"b","secretId2":"a","secretChange":"CreateSecret","secretChange2":"UpdateSecret"}`, 1, 1},
 		{"EraseSecret", `null`, 0, 0},
 	} {
 		var r record
@@ -25,6 +25,9 @@ func TestSecretsInTheReport(t *testing.T) {
 		h.add(&r)
 		if len(h.Lost) != c.lost || len(h.Revoked) != c.revoked {
 			t.Errorf("%s is listed %d times as lost and %d to repeat, want %d and %d", c.event, len(h.Lost), len(h.Revoked), c.lost, c.revoked)
+		}
+		if len(h.LostMaterial) != c.lost {
+			t.Errorf("%s is listed %d times as lost material, want %d", c.event, len(h.LostMaterial), c.lost)
 		}
 		for _, listed := range append(h.Lost, h.Revoked...) {
 			if string(listed.Request) != c.notes {

@@ -4,12 +4,12 @@ import "github.com/trentkms/trent/internal/base/effect"
 
 // effects are those of the actions, in every protocol.
 var effects = map[Action]effect.Set{
-	CreateSecret:   effect.UsesKey | effect.Changes,
+	CreateSecret:   effect.UsesKey | effect.AddsMaterial,
 	DescribeSecret: effect.ReadsMetadata,
 	DestroySecret:  effect.Destroys,
 	GetSecretValue: effect.UsesKey | effect.ReleasesPlaintext,
 	ListSecrets:    effect.ReadsMetadata,
-	PutSecretValue: effect.UsesKey | effect.Changes,
+	PutSecretValue: effect.UsesKey | effect.AddsMaterial,
 	UndeleteSecret: effect.Rescues,
 	UpdateSecret:   effect.ChangesRights, // a secret's state says what it may be used for
 	UseSecret:      effect.UsesKey | effect.ReleasesPlaintext,
