@@ -73,7 +73,7 @@ func (s *Service) IdentityStaleness(st *fsm.State) time.Duration {
 // revoked meanwhile would be valid.
 func (s *Service) FreshIdentities(st *fsm.State) error {
 	h := st.Home()
-	if h == nil {
+	if h == nil || IsRehearsal(st.Region().ClusterID) { // which would wait for its home forever
 		return nil
 	}
 	if h.HeardIn != st.Region().Incarnation() {

@@ -163,6 +163,9 @@ func (m *Members) planRotation(ctx context.Context, st *fsm.State, in *RotationR
 	if !in.DestroyOld {
 		return plan
 	}
+	if m.service.Rehearsal() {
+		block("%v", errRehearsal)
+	}
 	if len(plan.Absent) > 0 {
 		block("these nodes are unreachable, and their HSMs hold the old versions: bring them back, or remove them: %s", strings.Join(plan.Absent, ", "))
 	}
@@ -281,6 +284,9 @@ func (m *Members) destroyOld(ctx context.Context) error {
 	if mine == nil {
 		return nil
 	}
+	if m.service.Rehearsal() { // the backup is from the middle of a rotation
+		return errRehearsal
+	}
 	if err := m.resealCertificate(ctx); err != nil {
 		return fmt.Errorf("seal the node's key under the new domain key version: %w", err)
 	}
@@ -318,3 +324,5 @@ func (m *Members) replaceTransport(ctx context.Context, mine *fsm.PendingNode) e
 	_, err = module.ReplaceTransport(ctx)
 	return err
 }
+
+var errRehearsal = errors.New("a rehearsal destroys no domain key version, since production may use the same HSM")

@@ -53,6 +53,9 @@ func checkCommand() *cobra.Command {
 			if err != nil {
 				return exit.Usage(err)
 			}
+			if node.Rehearses(cfg) {
+				cfg = node.Isolated(cfg)
+			}
 			if err := cli.ProtectProcess(); err != nil {
 				return err
 			}

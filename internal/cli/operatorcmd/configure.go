@@ -106,7 +106,11 @@ func (c *configFlags) load(cmd *cobra.Command, shared *nodeconfig.Shared) (*conf
 	} else if exists {
 		return nil, inUse
 	}
-	if err := setup.AsOwner(cfg, func() error { return c.test(cmd.Context(), cfg) }); err != nil {
+	tested := cfg
+	if shared != nil && shared.Rehearsal {
+		tested = node.Isolated(cfg)
+	}
+	if err := setup.AsOwner(cfg, func() error { return c.test(cmd.Context(), tested) }); err != nil {
 		return nil, err
 	}
 	if err := setup.SaveConfig(cfg); err != nil {

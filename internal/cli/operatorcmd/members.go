@@ -178,6 +178,10 @@ func printStatus(w io.Writer, s *operator.Status, verbose bool) error {
 	if !s.CertUntil.IsZero() {
 		until = "valid until " + s.CertUntil.UTC().Format(time.RFC3339)
 	}
+	region := s.Region
+	if s.Rehearsal {
+		region += " (REHEARSAL)"
+	}
 	_, err := fmt.Fprintf(w, `region       %s
 node         %s
 version      %s
@@ -186,7 +190,7 @@ role         %s (%s in the region)
 leader       %s
 certificate  %s
 domain key   version %d%s
-`, s.Region, s.NodeID, s.Version, s.Health, role, cli.Count(s.Voters, "voter"), cmp.Or(s.LeaderID, "none"), until,
+`, region, s.NodeID, s.Version, s.Health, role, cli.Count(s.Voters, "voter"), cmp.Or(s.LeaderID, "none"), until,
 		s.DomainKey, rotationWord(s.Rotation))
 	if err == nil && verbose {
 		_, err = fmt.Fprintf(w, "cluster      %s\nraft         term %d, applied index %d, last index %d\nregion time  %s\n",

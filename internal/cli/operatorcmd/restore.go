@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,7 @@ func snapshotRestoreCommand() *cobra.Command {
 		r                          restore.Options
 		path, until                string
 		recoveryFiles, passphrases []string
+		rehearsal                  bool
 		custodians                 shareFlags
 		form                       cli.Format
 	)
@@ -55,6 +57,9 @@ func snapshotRestoreCommand() *cobra.Command {
 				return err
 			}
 			r.File = args[0]
+			if cmd.Flags().Changed("rehearsal") {
+				r.Rehearsal = &rehearsal
+			}
 			if until != "" {
 				if r.Until, err = time.Parse(time.RFC3339, until); err != nil {
 					return exit.Usage(fmt.Errorf("--until is %q; it must be a time with a zone, such as 2026-03-01T14:05:00Z", until))
@@ -81,6 +86,7 @@ func snapshotRestoreCommand() *cobra.Command {
 	flags.StringVar(&r.Confirmation, "confirmation", "", "code from a second operator's 'trent operator confirmations restore DIGEST'")
 	flags.BoolVar(&r.AcceptUnusable, "accept-unusable-keys", false, "restore even if the HSM cannot use every key; such keys are kept")
 	flags.BoolVar(&r.Replace, "replace", false, "replace the state in the data directory")
+	flags.BoolVar(&rehearsal, "rehearsal", false, "restore a copy that never writes backups and never contacts the old nodes or other regions")
 	flags.BoolVar(&r.DryRun, "dry-run", false, "check everything and show what would happen, without changing anything")
 	flags.StringVar(&r.Segments, "segments", "", "directory with continuous backup segments to replay onto the snapshot")
 	flags.StringVar(&until, "until", "", "replay only the changes before this time (RFC 3339); later ones are listed")
@@ -125,7 +131,9 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 			fmt.Fprintln(&b)
 		}
 	}
-	section("Lost", len(report.Lost), func() { printChanges(&b, report.Lost) })
+	others := otherChanges(report)
+	section("Other changes", len(others), func() { printChanges(&b, others) })
+	section("Lost", len(report.LostMaterial), func() { printChanges(&b, report.LostMaterial) })
 	section("Still deleted", len(report.NotRevived), func() {
 		for _, what := range report.NotRevived {
 			terminal.Say(&b, "  %s\n", what)
@@ -154,7 +162,11 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 		}
 		return "an unknown number of " + what + fmt.Sprintf("s (at least %d)", n)
 	}
-	terminal.Say(&b, "%s since then lost\n", known(len(report.Lost), "other change"))
+	terminal.Say(&b, "%s since then lost that added a key, key material or a secret", known(len(report.LostMaterial), "change"))
+	if len(report.LostMaterial) > 0 {
+		b.WriteString(": what was encrypted with them cannot be read; see the list \"Lost\"")
+	}
+	terminal.Say(&b, "\n%s since then lost\n", known(len(others), "other change"))
 	if len(report.Gaps) == 0 {
 		terminal.Say(&b, "%s since then kept: what was deleted stays deleted\n", cli.Count(len(report.NotRevived), "deletion"))
 	} else {
@@ -190,11 +202,27 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 		if report.Kept != "" {
 			terminal.Say(&b, "the previous state is in %s\n", report.Kept)
 		}
+		if report.Rehearsal {
+			fmt.Fprintln(&b, node.RehearsalNotice)
+		}
 		fmt.Fprintln(&b, "Start it with 'trent server', reapply the listed changes, and join the other nodes as new ones.")
 		fmt.Fprintln(&b, newAuthority(report.Reissued))
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
+}
+
+// otherChanges returns the lost changes that leave every ciphertext readable.
+func otherChanges(report *restore.Report) (others []restore.Change) {
+	material := report.LostMaterial // in the same order
+	for _, c := range report.Lost {
+		if len(material) > 0 && reflect.DeepEqual(c, material[0]) {
+			material = material[1:]
+		} else {
+			others = append(others, c)
+		}
+	}
+	return others
 }
 
 func printChanges(b *strings.Builder, all []restore.Change) {

@@ -41,8 +41,8 @@ func TestRestoreListsOperatorsRevocations(t *testing.T) {
 		!strings.Contains(out, "the audit logs end at 20") {
 		t.Errorf("restore with the audit log says\n%s\nwant PutGuardrail as the one change to do again, and where the log ends", out)
 	}
-	if out := run(restore...); strings.Count(out, "an unknown number of") != 3 || strings.Contains(out, "\n0 ") {
-		t.Errorf("restore without an audit log says\n%s\nwant three unknown numbers", out)
+	if out := run(restore...); strings.Count(out, "an unknown number of") != 4 || strings.Contains(out, "\n0 ") {
+		t.Errorf("restore without an audit log says\n%s\nwant four unknown numbers", out)
 	}
 }
 

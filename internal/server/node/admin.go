@@ -83,6 +83,7 @@ func (n *Node) adminStatus(ctx context.Context) operator.Status {
 		Voter: st.Voter, Voters: st.Voters, AppliedIndex: st.AppliedIndex, LastIndex: st.LastIndex, RegionTime: st.RegionTime.UTC(),
 		Health: word(cmp.Or(n.membership(), n.cluster.Healthy())), Rotation: n.members.RotationHere(),
 	}
+	s.Rehearsal = n.rehearsal
 	s.Risks, s.RisksUnchecked = n.risks()
 	if d := n.cluster.State().ActiveDomainKey(); d != nil {
 		s.DomainKey = d.Version
@@ -98,6 +99,8 @@ func (n *Node) adminStatus(ctx context.Context) operator.Status {
 		if c := n.wire.Credentials(); c != nil {
 			s.CertUntil = c.Leaf().NotAfter
 		}
+	}
+	if n.regions != nil {
 		limit, cancel := context.WithTimeout(ctx, healthTimeout)
 		defer cancel()
 		if all, err := n.regions.List(limit); err == nil { // without a quorum the rest is still worth showing

@@ -29,6 +29,8 @@ type Birth struct {
 	Event  region.OperatorEvent
 	// Confirmed returns the second operator who has confirmed it; nil if none is needed.
 	Confirmed func(context.Context, *region.Service) (operator string, err error)
+	// Rehearsal makes the new cluster one, for good.
+	Rehearsal bool
 	// Outside is what the new cluster's first start gets from outside.
 	Outside Outside
 	Kept    string // path of the replaced state
@@ -40,6 +42,9 @@ func (b *Birth) Run(ctx context.Context) error {
 		return err
 	}
 	b.Rein.ClusterID = cluster.NewID()
+	if b.Rehearsal {
+		b.Rein.ClusterID = region.RehearsalID(b.Rein.ClusterID)
+	}
 	b.Rein.Server = raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: raft.ServerAddress(id)}
 	if b.Config.Cluster != nil {
 		b.Rein.Server.Address = raft.ServerAddress(clusterAddress(b.Config))
@@ -59,6 +64,9 @@ func (b *Birth) Run(ctx context.Context) error {
 		return err
 	}
 	err = cluster.Seed(staged, cluster.Identity{NodeID: id, ClusterID: b.Rein.ClusterID}, state)
+	if err == nil {
+		err = noteRehearsal(staged, b.Rein.ClusterID)
+	}
 	if err == nil {
 		err = b.announce(ctx, staged)
 	}

@@ -49,6 +49,9 @@ func JoinWith(ctx context.Context, cfg *config.File, outside Outside, j membersh
 	if err := cluster.Create(raftDir, cluster.Identity{NodeID: id, ClusterID: joined.ClusterID}); err != nil {
 		return err
 	}
+	if err := noteRehearsal(raftDir, joined.ClusterID); err != nil {
+		return err
+	}
 	return os.Remove(filepath.Join(cfg.DataDir, joinKeyFile))
 }
 
@@ -61,7 +64,7 @@ func (n backend) AddSettings(token string) (string, error) {
 	if n.cluster.FeatureLevel() < levelTokenSettings {
 		return token, nil
 	}
-	return nodeconfig.AddSettings(token, n.cfg)
+	return nodeconfig.AddSettings(token, n.cfg, n.rehearsal)
 }
 
 // clusterAddress returns the address at which other nodes reach this one.

@@ -58,6 +58,8 @@ type Node struct {
 	members *membership.Members
 	regions *federation.Regions // nil if wire is
 	engine  *multiregion.Engine // nil if wire is
+	// rehearsal says that cfg is Isolated. Such a node has no regions and no engine either.
+	rehearsal bool
 	// socketLog writes the admin socket's records into audit.
 	socketLog *operator.SocketLog
 	// opened is closed once every part is there. Parts that are opened early run at once and call into later ones: they wait.
@@ -123,7 +125,12 @@ func OpenWith(cfg *config.File, log *slog.Logger, bootstrap bool, outside Outsid
 // openAt is OpenWith for a log that is in another directory for the time being.
 func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, outside Outside) (_ *Node, err error) {
 	paceCollector(memory.Process().Limit)
+	rehearsal := rehearsesIn(raftDir)
+	if rehearsal {
+		cfg = Isolated(cfg)
+	}
 	n := &Node{cfg: cfg, log: log, outside: outside, metrics: newRegistry(), started: time.Now(), opened: make(chan struct{}), dismissed: make(chan struct{}), failed: make(chan error, 1)}
+	n.rehearsal = rehearsal
 	n.volumes = newVolumes(cfg)
 	n.displacements = displacedMetric(n.metrics)
 	n.limits = newLimits(cfg, n.metrics)
@@ -190,6 +197,9 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 		if errors.Is(err, cluster.ErrWentBack) {
 			err = exit.Held(err)
 		}
+		return nil, err
+	}
+	if err := n.checkRehearsal(raftDir); err != nil {
 		return nil, err
 	}
 	var maxStaleness time.Duration

@@ -115,7 +115,7 @@ func (n *Node) membership() error {
 
 // openRegions joins the pool of all regions' nodes.
 func (n *Node) openRegions() error {
-	if n.wire == nil {
+	if n.wire == nil || n.rehearsal {
 		return nil
 	}
 	var c federation.Config

@@ -15,6 +15,8 @@ import (
 // that a risk needs: trent operator status, the operator API and the metric trent_risk read it.
 // docs/operations/risks.md has a line for each.
 var riskTable = []risk{
+	{"rehearsal", ofRegion, (*Node).isRehearsal,
+		"Keep production's clients away from it. To run the region here, restore its backup again without --rehearsal."},
 	{"no_recovery_key", ofRegion, (*Node).noRecoveryKey,
 		"Create and register one ('trent operator recovery-key --help'), keep it offline, then save a new snapshot."},
 	{"seal_fails", ofNode, (*Node).sealFails,

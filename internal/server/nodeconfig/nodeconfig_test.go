@@ -156,7 +156,7 @@ quota_profile "gold" { rates = { "CreateKey request rate" = 0.1 } }
 func firstToken(t testing.TB) (*config.File, string) {
 	t.Helper()
 	cfg := testutil.Must(config.Parse(path, []byte(firstNode)))(t)
-	return cfg, testutil.Must(AddSettings(bareToken, cfg))(t)
+	return cfg, testutil.Must(AddSettings(bareToken, cfg, false))(t)
 }
 
 func TestJoin(t *testing.T) {

@@ -62,6 +62,8 @@ type Shared struct {
 	Protected bool  `json:"protected,omitempty"`
 	Ships     bool  `json:"ships,omitempty"`
 	Settings  block `json:"settings"`
+	// Rehearsal says that its cluster is one: the new node does not test production's backup target.
+	Rehearsal bool `json:"rehearsal,omitempty"`
 	// Omitted names its settings that are not copied, and that the new node may need too.
 	Omitted []string `json:"omitted,omitempty"`
 }
@@ -84,7 +86,7 @@ func (b *block) String() string {
 }
 
 // AddSettings appends a node's shared settings to a join token.
-func AddSettings(token string, cfg *config.File) (string, error) {
+func AddSettings(token string, cfg *config.File, rehearsal bool) (string, error) {
 	if cfg.Source == nil || cfg.Cluster == nil {
 		return token, nil
 	}
@@ -95,6 +97,7 @@ func AddSettings(token string, cfg *config.File) (string, error) {
 	s := Shared{
 		Via:       cmp.Or(cfg.Cluster.Advertise, cfg.Cluster.Address),
 		Protected: protected(cfg),
+		Rehearsal: rehearsal,
 		Ships:     cfg.Backup != nil && len(cfg.Backup.Command) > 0,
 	}
 	if s.Settings, err = readBlock(body); err != nil {

@@ -43,6 +43,9 @@ type Options struct {
 	// Progress, if not nil, is told each step as it begins.
 	Progress func(step string)
 
+	// Rehearsal is nil if the operator has not said whether the new cluster is one.
+	Rehearsal *bool
+
 	AcceptRevival, AcceptUnusable, Replace, DryRun, NewCA bool
 }
 
@@ -61,6 +64,9 @@ type Report struct {
 	// Reapply was taken away since and is back: do it again. Lost is what else happened since.
 	Reapply []Change `json:"reapply"`
 	Lost    []Change `json:"lost"`
+	// LostMaterial are those of Lost that added key material or a secret's value: what was encrypted
+	// with them cannot be read.
+	LostMaterial []Change `json:"lostMaterial"`
 	// Complete says that the audit logs have no gaps. Otherwise the three lists are only what is known.
 	Complete bool `json:"complete"`
 	// LogsEnd is the time of the last record in the audit logs. Nothing shows that they are not old copies.
@@ -76,6 +82,8 @@ type Report struct {
 	// Reissued are the listeners whose certificates the region's CA issues, which is a new one.
 	Reissued []string `json:"reissued,omitempty"`
 	DryRun   bool     `json:"dryRun,omitempty"`
+	// Rehearsal says that the new cluster is cut off from the backup target and from other regions.
+	Rehearsal bool `json:"rehearsal,omitempty"`
 }
 
 // Replay says what the segments of continuous backup add to the snapshot.
@@ -103,6 +111,9 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	}
 	if exists && !r.Replace {
 		return nil, exit.Held(fmt.Errorf("%s already holds a node; --replace restores the snapshot there and keeps a copy of the old state", cfg.DataDir))
+	}
+	if exists && r.rehearses() && !r.DryRun && !node.Rehearses(cfg) {
+		return nil, exit.Held(fmt.Errorf("%s holds a node that is no rehearsal: rehearse on another machine", cfg.DataDir))
 	}
 	keys, err := r.RecoveryKeys()
 	if err != nil {
@@ -146,7 +157,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 		{Name: "snapshotIndex", Value: fmt.Sprint(report.Snapshot.Index)}, {Name: "snapshotTime", Value: report.Snapshot.RegionTime.Format(time.RFC3339)},
 		{Name: "snapshotDigest", Value: report.Snapshot.Digest}, {Name: "oldCluster", Value: report.Snapshot.ClusterID},
 		{Name: "acceptRevival", Value: fmt.Sprint(r.AcceptRevival)}, {Name: "notRevived", Value: fmt.Sprint(len(report.NotRevived))},
-		{Name: "newCA", Value: fmt.Sprint(r.NewCA)},
+		{Name: "newCA", Value: fmt.Sprint(r.NewCA)}, {Name: "rehearsal", Value: fmt.Sprint(r.rehearses())},
 	}}
 	if p := report.Replay; p != nil {
 		ev.Details = append(ev.Details, region.Note{Name: "replayedIndex", Value: fmt.Sprint(p.Index)},
@@ -159,6 +170,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 		ev.Details = append(ev.Details, region.Note{Name: "deletedKeysRestored", Value: strings.Join(report.Returned, ",")})
 	}
 	b := &node.Birth{Config: cfg, Log: node.NewLoggerFrom("warn", cfg.Log), State: from.State, Rein: *rein, Event: ev}
+	b.Rehearsal = r.rehearses()
 	if waits {
 		b.Confirmed = func(ctx context.Context, s *region.Service) (string, error) {
 			if id, _, _ := strings.Cut(strings.TrimSpace(r.Confirmation), ":"); from.State.OperatorKey(id) != nil && from.Latest.OperatorKey(id) == nil {
@@ -174,6 +186,8 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	report.ClusterID, report.NodeID, report.Kept, report.Reissued = b.Rein.ClusterID, string(b.Rein.Server.ID), b.Kept, Reissued(cfg, from.State, r.NewCA)
 	return report, nil
 }
+
+func (r *Options) rehearses() bool { return r.Rehearsal != nil && *r.Rehearsal }
 
 func (r *Options) step(name string) {
 	if r.Progress != nil {
@@ -235,6 +249,10 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 			return nil, exit.Usage(fmt.Errorf("the snapshot is from region %s of partition %s, but the configuration says %s of %s: keys would have other ARNs",
 				h.Region, h.Partition, cfg.Region, cfg.Partition))
 		}
+		if region.IsRehearsal(h.ClusterID) && r.Rehearsal == nil {
+			return nil, exit.Held(errors.New("the snapshot is of a rehearsal: give --rehearsal, " +
+				"or --rehearsal=false to make it the region"))
+		}
 		i := slices.IndexFunc(h.DomainKeys, func(d backup.DomainKey) bool { return d.Version == h.SealedUnder })
 		if i < 0 {
 			return nil, fmt.Errorf("%w: it does not name the domain key version that it is sealed under", backup.ErrFile)
@@ -244,7 +262,7 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 	if err != nil {
 		return nil, nil, err
 	}
-	report := &Report{Snapshot: headerReport(h), NotRevived: []string{}, HSMError: untried}
+	report := &Report{Snapshot: headerReport(h), NotRevived: []string{}, HSMError: untried, Rehearsal: r.rehearses()}
 	report.Snapshot.count(st)
 	from = &continuous.Replayed{State: st, Latest: st, DomainKeys: h.DomainKeys}
 	if r.Segments != "" {
@@ -290,6 +308,7 @@ func (r *Options) judge(ctx context.Context, report *Report, from *continuous.Re
 		t.Gaps = slices.Insert(t.Gaps, 0, "changes are unknown after "+report.Replay.Covered.Format(time.RFC3339))
 	}
 	report.Reapply, report.Lost, report.Gaps = t.Revoked, t.Lost, t.Gaps
+	report.LostMaterial = t.LostMaterial
 	report.Complete, report.LogsEnd = len(t.Gaps) == 0, t.End
 	report.Federations = t.lostFederations(st)
 	report.Keyless = st.RegionKeys() == nil

@@ -91,6 +91,9 @@ func (b *Backend) perform(o *Operation, r *http.Request) (out any, err error) {
 	if err := b.awaitSecondOperator(ctx, o, r, body, in); err != nil {
 		return nil, err
 	}
+	if o.needsCluster && b.Service.Rehearsal() {
+		return nil, errkind.Conflict.New("this region is a rehearsal, which never contacts other regions")
+	}
 	if o.needsCluster && b.Regions == nil {
 		return nil, errNoCluster
 	}

@@ -55,6 +55,8 @@ type Status struct {
 	RegionTime     time.Time `json:"regionTime"`
 	CertUntil      time.Time `json:"certificateUntil,omitzero"`
 	Health         string    `json:"health"`
+	// Rehearsal says that the cluster was restored with --rehearsal.
+	Rehearsal bool `json:"rehearsal,omitempty"`
 	// IdentityHome is the region in which identities are decided, if that is another one. IdentitySeconds is how old they may be here.
 	IdentityHome    string   `json:"identityHome,omitempty"`
 	IdentitySeconds *float64 `json:"identityStalenessSeconds,omitempty"`
