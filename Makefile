@@ -14,7 +14,7 @@ VERSION := $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS := -X $(ROOT)/internal/server/node.Version=$(VERSION)
 PACKAGES := ./...
 
-.PHONY: package alerts kubernetes clients chart guides debian help build run cluster test check fmt vet staticcheck web web-modules race integration fuzz restore-drill backup-drill region-drill bench profile chaos chaos-planted planted simulate mutants tools clean
+.PHONY: package alerts kubernetes clients chart guides debian help build run cluster test check fmt vet staticcheck web web-modules race integration fuzz restore-drill backup-drill region-drill bench bench-programs figures profile chaos chaos-planted planted simulate mutants tools clean
 
 help: ## list the commands
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
@@ -134,6 +134,21 @@ noisy: build ## flood NODES nodes of 1 GiB from one account for DURATION, and sh
 
 bench: build ## run the benchmarks; DURATION limits each measurement
 	$(GO) run ./integration/bench -duration $(DURATION)
+
+# Variables of bench-programs and figures: EARLIER, the commit to compare with (release 0.2.0); BENCH, more flags.
+EARLIER ?= 6738eda
+bin/bench/trent-$(EARLIER):
+	rm -rf $@.src && mkdir -p $@.src && git archive $(EARLIER) | tar -xC $@.src
+	cd $@.src && $(GO) build -trimpath -buildvcs=false -pgo cmd/trent/release.pgo -o $(CURDIR)/$@ ./cmd/trent
+	rm -rf $@.src
+
+bench-programs: bin/bench/trent-$(EARLIER) ## build Trent, the benchmark and an earlier Trent like releases, into bin/bench
+	$(GO) build -trimpath -pgo cmd/trent/release.pgo -o bin/bench ./cmd/trent ./integration/bench
+
+FIGURES = bin/bench/bench -trent bin/bench/trent -keep bin/bench/regions -duration $(DURATION)
+figures: ## measure the programs of bench-programs for docs/reference/performance.md
+	$(FIGURES) -parts fleet -fleet-to 20000 -ops embedded -before bin/bench/trent-$(EARLIER) $(BENCH)
+	$(FIGURES) -parts nodes,accounts,schedule $(BENCH)
 
 profile: ## record where requests spend their time, for the compiler of releases (cmd/trent/release.pgo)
 	rm -rf bin/profile && mkdir -p bin/profile

@@ -3,12 +3,15 @@ package main
 import (
 	"context"
 	"crypto/fips140"
+	"debug/buildinfo"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,7 +23,7 @@ import (
 type bench struct {
 	*options
 	dir    string
-	self   string // this program, which is also the ceiling
+	self   string // this program, or a build of it like Trent's: the ceiling
 	report *report
 	began  time.Time
 }
@@ -40,6 +43,9 @@ func newBench(ctx context.Context, o *options, out io.Writer) (*bench, error) {
 		return nil, err
 	}
 	b.report.line("%s", machine())
+	if profileGuided(b.trent) != profileGuided(b.self) {
+		b.report.line("Only one of Trent and the ceiling is a profile-guided build, so their ratios are not fair.")
+	}
 	return b, nil
 }
 
@@ -59,28 +65,41 @@ func machine() string {
 
 func (b *bench) close() { _ = os.RemoveAll(b.dir) }
 
-// build builds the server like a release. The environment selects the cryptographic module (GOFIPS140).
+// build builds Trent and the ceiling like a release. The environment selects the cryptographic
+// module (GOFIPS140).
 func (b *bench) build(ctx context.Context) error {
 	if b.trent != "" {
 		path, err := filepath.Abs(b.trent)
 		b.trent = path
 		return err
 	}
-	b.trent = filepath.Join(b.dir, "trent")
 	root, err := trenttest.Root()
 	if err == nil {
 		how := "-pgo=" + filepath.Join(root, "cmd/trent/release.pgo")
 		if b.profile != "" {
 			how = "-tags=profile"
 		}
-		cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", how, "-o", b.trent, "github.com/trentkms/trent/cmd/trent")
+		cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", how, "-o", b.dir,
+			"github.com/trentkms/trent/cmd/trent", "github.com/trentkms/trent/integration/bench")
 		cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
 		err = cmd.Run()
 	}
 	if err != nil {
 		return fmt.Errorf("build trent (run this inside the source tree, or give -trent): %w", err)
 	}
+	b.trent, b.self = filepath.Join(b.dir, "trent"), filepath.Join(b.dir, "bench")
 	return nil
+}
+
+// profileGuided reports whether the compiler had a profile when it built a program.
+func profileGuided(program string) bool {
+	info, err := buildinfo.ReadFile(program)
+	return err == nil && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool { return s.Key == "-pgo" })
+}
+
+// earlier returns the programs that Trent is compared with.
+func (b *bench) earlier() []string {
+	return strings.FieldsFunc(b.before, func(r rune) bool { return r == ',' })
 }
 
 // progress says on standard error what is being measured.

@@ -160,6 +160,22 @@ func TestSkewedDraw(t *testing.T) {
 	}
 }
 
+// TestAccounts: a key is used by the sessions of its own account only, and by all of them.
+func TestAccounts(t *testing.T) {
+	size, seen := fleetSize{keys: 40, sessions: 20}, map[int]bool{}
+	for range 2000 {
+		key := size.drawKey()
+		session := size.drawSession(key)
+		seen[session] = true
+		if other := size.drawKeyOf(session); session%10 != key%10 || other%10 != key%10 || other >= size.keys {
+			t.Fatalf("key %d drew session %d, and that drew key %d; want all of one account", key, session, other)
+		}
+	}
+	if len(seen) != size.sessions {
+		t.Errorf("%d sessions were drawn, want %d", len(seen), size.sessions)
+	}
+}
+
 func TestFlags(t *testing.T) {
 	for _, args := range [][]string{{"-parts", "none"}, {"-rounds", "0"}, {"-duration", "1ms"}, {"extra"}} {
 		if _, err := parseFlags(args); err == nil {

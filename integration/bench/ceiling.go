@@ -26,6 +26,8 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
+	"github.com/trentkms/trent/internal/base/collector"
+	processmemory "github.com/trentkms/trent/internal/base/memory"
 )
 
 // ceilingCA is the file with the certificate of the ceiling, in its working directory.
@@ -46,6 +48,7 @@ type dayKey struct {
 
 // serveCeiling serves until it is told to stop.
 func serveCeiling(ctx context.Context, out io.Writer) error {
+	collector.Pace(processmemory.Process().Limit) // as a node does
 	aead, err := ceilingCipher()
 	if err != nil {
 		return err

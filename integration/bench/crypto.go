@@ -29,7 +29,7 @@ func (b *bench) crypto(ctx context.Context) error {
 	}
 	defer func() { _ = ceiling.stop() }()
 	servers := []*server{trent, ceiling}
-	for program := range strings.FieldsFuncSeq(b.before, func(r rune) bool { return r == ',' }) {
+	for _, program := range b.earlier() {
 		older := *b.options
 		older.trent = program
 		before, err := (&bench{options: &older, dir: b.dir}).freshTrent(ctx)
@@ -90,12 +90,22 @@ type side struct {
 	rested   time.Duration // the processor time at the end of its last turn; 0 before the first
 	spent    time.Duration // in all rounds
 	requests int           // of all rounds
+	took     time.Duration // all its turns
 
 	cpu, mallocs, bytes, rate, p50, p99, p999 samples
 }
 
 // mean is the processor time of a request over all rounds, in microseconds.
 func (s *side) mean() float64 { return microseconds(s.spent) / float64(s.requests) }
+
+// meanRate is the requests a second over all rounds.
+func (s *side) meanRate() float64 { return float64(s.requests) / s.took.Seconds() }
+
+// times is the side's processor time of a request over that of another side, with the range of
+// the rounds.
+func (s *side) times(other *side) string {
+	return ratios(s.cpu, other.cpu).around(s.mean()/other.mean(), 2)
+}
 
 // processorTime is what the side's servers have used so far.
 func (s *side) processorTime() (sum time.Duration, err error) {
@@ -212,6 +222,7 @@ func (s *side) measure(ctx context.Context, slice time.Duration) error {
 	}
 	n := float64(r.requests)
 	s.spent, s.requests = s.spent+spent, s.requests+r.requests
+	s.took += r.took
 	s.cpu = append(s.cpu, microseconds(spent)/n)
 	s.mallocs, s.bytes = append(s.mallocs, u.mallocs/n), append(s.bytes, u.bytes/n)
 	s.rate = append(s.rate, r.rate())

@@ -35,7 +35,7 @@ func (b *bench) distantHSM(ctx context.Context) error {
 	if out, err := cc.CombinedOutput(); err != nil {
 		return fmt.Errorf("cc: %w: %s", err, out)
 	}
-	const hot, sessions = 16, 8
+	const hot, sessions = 16, fleetAccounts
 	size := fleetSize{keys: smallFleet.keys, sessions: sessions}
 	r, err := b.startFleet(ctx, size, settings{module: module}) // filled without the delay
 	if err != nil {
@@ -49,10 +49,10 @@ func (b *bench) distantHSM(ctx context.Context) error {
 	defer r.close()
 	var turn, coldTurn atomic.Int64
 	loaded := trafficFunc(func(q *request) *request {
-		return r.request(q, drawOperation(), int(turn.Add(1)%hot), drawBelow(sessions))
+		return r.onKey(q, int(turn.Add(1)%hot))
 	})
 	cold := trafficFunc(func(q *request) *request {
-		return r.request(q, drawOperation(), hot+int(coldTurn.Add(1))%(size.keys-hot), drawBelow(sessions))
+		return r.onKey(q, hot+int(coldTurn.Add(1))%(size.keys-hot))
 	})
 	t := &table{
 		title: "Fleet traffic on an HSM whose every call takes 2 ms, with 16 sessions",

@@ -43,6 +43,28 @@ func (s fleetSize) drawKey() int {
 	return drawBelow(s.keys)
 }
 
+// accounts is the number of accounts. Keys and sessions belong to them in turn, so the number of
+// sessions is a multiple of it.
+func (s fleetSize) accounts() int { return min(s.keys, fleetAccounts) }
+
+// drawSession draws a session of the account that has the key.
+func (s fleetSize) drawSession(key int) int {
+	return drawBelow(s.sessions/s.accounts())*s.accounts() + key%s.accounts()
+}
+
+// drawKeyOf draws a key of the account that has the session.
+func (s fleetSize) drawKeyOf(session int) int {
+	return s.drawKey()/s.accounts()*s.accounts() + session%s.accounts()
+}
+
+// fleetAccount is the id of the nth account. The first is the one that the region begins with.
+func fleetAccount(n int) string {
+	if n == 0 {
+		return benchAccount
+	}
+	return fmt.Sprintf("3%011d", n)
+}
+
 func drawBelow(n int) int { return mathrand.IntN(n) }
 
 // drawOperation gives 60 % Decrypt, 30 % GenerateDataKey and 10 % Encrypt.
@@ -71,21 +93,23 @@ type fleetKey struct {
 }
 
 const (
-	fleetRoles = 100
+	fleetAccounts = 10
+	fleetRoles    = 10 // of each account
 	// fleetPlaintext is 32 bytes in Base64.
 	fleetPlaintext = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
-	fleetRoot      = `{"AWS":"arn:aws:iam::` + benchAccount + `:root"}`
+	fleetRoot      = `{"AWS":"arn:aws:iam::%[1]s:root"}`
 	fleetActions   = `["kms:Encrypt","kms:Decrypt","kms:GenerateDataKey"]`
 	fleetTrust     = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":` + fleetRoot +
 		`,"Action":"sts:AssumeRole"}]}`
-	// fleetRolePolicy takes the number of a role, fleetKeyPolicy that of a key.
+	// fleetTrust takes an account, fleetRolePolicy the number of a role, and fleetKeyPolicy an
+	// account and the number of a key.
 	fleetRolePolicy = `{"Version":"2012-10-17","Statement":[{"Sid":"Role%d","Effect":"Allow","Action":` + fleetActions +
 		`,"Resource":"*","Condition":{"StringEquals":{"aws:ResourceTag/service":"orders"}}}]}`
 	fleetKeyPolicy = `{"Version":"2012-10-17","Statement":[{"Sid":"Manage","Effect":"Allow","Principal":` + fleetRoot +
 		`,"Action":["kms:Create*","kms:Describe*","kms:Get*","kms:List*","kms:Put*","kms:Update*","kms:Delete*",` +
 		`"kms:TagResource","kms:RotateKeyOnDemand","kms:ScheduleKeyDeletion"],"Resource":"*"},` +
 		`{"Sid":"Use","Effect":"Allow","Principal":` + fleetRoot + `,"Action":` + fleetActions +
-		`,"Resource":"*","Condition":{"StringEquals":{"kms:EncryptionContext:tenant":"tenant-%d"}}}]}`
+		`,"Resource":"*","Condition":{"StringEquals":{"kms:EncryptionContext:tenant":"tenant-%[2]d"}}}]}`
 )
 
 func fleetAlias(key int) string { return fmt.Sprint("alias/key-", key) }
@@ -95,7 +119,19 @@ func fleetContext(key int) map[string]string {
 }
 
 func (f *fleet) next(q *request) *request {
-	return f.request(q, drawOperation(), f.drawKey(), drawBelow(f.sessions))
+	return f.onKey(q, f.drawKey())
+}
+
+// onKey makes q any call on a key, by any session of its account.
+func (f *fleet) onKey(q *request, key int) *request {
+	return f.request(q, drawOperation(), key, f.drawSession(key))
+}
+
+// from returns the traffic of the first n accounts alone.
+func (f *fleet) from(n int) traffic {
+	return trafficFunc(func(q *request) *request {
+		return f.onKey(q, f.drawKeyOf(drawBelow(n)))
+	})
 }
 
 // request makes q a session's call on a key.
@@ -121,7 +157,7 @@ const warmKeys = 20_000
 func (f *fleet) warm(ctx context.Context, l *load) error {
 	keys := min(f.keys, warmKeys)
 	return l.each(ctx, max(keys, f.sessions, 500), func(c *conn, i int) error {
-		_, err := c.do(f.request(&c.drawn, "Decrypt", keys-1-i%keys, i%f.sessions))
+		_, err := c.do(f.request(&c.drawn, "Decrypt", keys-1-i%keys, f.sessions-1-i%f.sessions))
 		return err
 	})
 }
@@ -149,30 +185,32 @@ func (f *fleet) atCeiling() (*fleet, error) {
 	return c, nil
 }
 
-// createFleetKey makes a key with its alias.
-func createFleetKey(c *conn, key int) (fleetKey, error) {
+// createKey makes a key with its alias.
+func (r *fleetRegion) createKey(c *conn, key int) (fleetKey, error) {
+	root := r.owner(key)
 	var made struct{ KeyMetadata struct{ Arn string } }
 	var sealed struct{ CiphertextBlob string }
-	err := c.call("CreateKey", fields{
-		"Policy": fmt.Sprintf(fleetKeyPolicy, key), "Tags": []fields{{"TagKey": "service", "TagValue": "orders"}},
+	err := c.call(root, "CreateKey", fields{
+		"Policy": fmt.Sprintf(fleetKeyPolicy, fleetAccount(key%r.accounts()), key), "Tags": []fields{{"TagKey": "service", "TagValue": "orders"}},
 	}, &made)
 	arn := made.KeyMetadata.Arn
 	if err == nil {
-		err = c.call("CreateAlias", fields{"AliasName": fleetAlias(key), "TargetKeyId": arn}, nil)
+		err = c.call(root, "CreateAlias", fields{"AliasName": fleetAlias(key), "TargetKeyId": arn}, nil)
 	}
 	if err == nil {
 		in := fields{"KeyId": arn, "Plaintext": fleetPlaintext, "EncryptionContext": fleetContext(key)}
-		err = c.call("Encrypt", in, &sealed)
+		err = c.call(root, "Encrypt", in, &sealed)
 	}
 	return fleetKey{arn, sealed.CiphertextBlob}, err
 }
 
 // call sends one request and decodes its answer into out, which may be nil.
-func (c *conn) call(operation string, in fields, out any) error {
+func (c *conn) call(signer *sigv4.Signer, operation string, in fields, out any) error {
 	q, err := newCall(operation, in)
 	if err != nil {
 		return err
 	}
+	q.signer = signer
 	return c.decode(q, out)
 }
 
@@ -187,17 +225,18 @@ func (c *conn) decode(q *request, out any) error {
 	return json.Unmarshal(answer, out)
 }
 
-// createRoles makes the fleet's roles, and returns the access key of a user who may assume them.
-func createRoles(ctx context.Context, root *awsclient.Client) (sigv4.Credentials, error) {
+// createRoles makes an account's roles, and returns the access key of a user who may assume them.
+func createRoles(ctx context.Context, root *awsclient.Client, account string) (sigv4.Credentials, error) {
 	var err error
 	do := func(operation string, in url.Values, out any) {
 		if err == nil {
 			err = root.IAM(ctx, operation, in, out)
 		}
 	}
+	trust := fmt.Sprintf(fleetTrust, account)
 	for i := range fleetRoles {
 		name := []string{fmt.Sprint("role-", i)}
-		do("CreateRole", url.Values{"RoleName": name, "AssumeRolePolicyDocument": {fleetTrust}, "MaxSessionDuration": {"43200"}}, nil)
+		do("CreateRole", url.Values{"RoleName": name, "AssumeRolePolicyDocument": {trust}, "MaxSessionDuration": {"43200"}}, nil)
 		do("AttachRolePolicy", url.Values{"RoleName": name, "PolicyArn": {"arn:aws:iam::aws:policy/ReadOnlyAccess"}}, nil)
 		do("PutRolePolicy", url.Values{"RoleName": name, "PolicyName": {"keys"}, "PolicyDocument": {fmt.Sprintf(fleetRolePolicy, i)}}, nil)
 	}
@@ -221,10 +260,11 @@ func (c credentialsXML) credentials() sigv4.Credentials {
 }
 
 // assumeRole begins the nth session. SDKs ask for an hour by default.
-func assumeRole(ctx context.Context, launcher *awsclient.Client, n int, lasts time.Duration) (*sigv4.Signer, error) {
+func (r *fleetRegion) assumeRole(ctx context.Context, n int, lasts time.Duration) (*sigv4.Signer, error) {
+	account, role := n%r.accounts(), n/r.accounts()%fleetRoles
 	var made struct{ Credentials credentialsXML }
-	err := launcher.STS(ctx, "AssumeRole", url.Values{
-		"RoleArn":         {fmt.Sprintf("arn:aws:iam::%s:role/role-%d", benchAccount, n%fleetRoles)},
+	err := r.launchers[account].STS(ctx, "AssumeRole", url.Values{
+		"RoleArn":         {fmt.Sprintf("arn:aws:iam::%s:role/role-%d", fleetAccount(account), role)},
 		"RoleSessionName": {fmt.Sprint("session-", n)}, "DurationSeconds": {fmt.Sprint(lasts.Seconds())},
 	}, &made)
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -31,16 +31,20 @@ func (b *bench) fleetCost(ctx context.Context) error {
 	}
 	defer func() { _ = ceiling.stop() }()
 	t := &table{
-		title: "Fleet traffic: server processor time of a request, 8 connections, median (range) of the rounds",
-		head:  []string{"traffic", "server", "µs", "times the ceiling's", "all rounds together", "requests/s", "p50 µs", "own memory MiB"},
+		title: "Fleet traffic: server processor time over requests, 8 connections, with the range of the rounds",
+		head: []string{
+			"traffic", "server", "µs", "times the ceiling's", "Trent's is this times that", "requests/s", "p50 µs", "own memory MiB",
+		},
 	}
-	t.note("A median hides work that comes in few rounds, such as collecting garbage. All rounds together have it.")
 	hsms := []settings{{loadedKeys: b.loadedKeys}}
 	t.note("Trent has loaded_keys = %d.", b.loadedKeys)
 	if module, err := softhsm.Module(); err != nil {
 		t.note("%v.", err)
 	} else if b.chosen("SoftHSM2") {
 		hsms = append(hsms, settings{module: module, loadedKeys: b.loadedKeys})
+	}
+	for _, program := range b.earlier() {
+		hsms = append(hsms, settings{earlier: program, loadedKeys: b.loadedKeys})
 	}
 	for _, size := range fleetSizes {
 		if size.keys < b.fleetFrom || size.keys > b.fleetTo {
@@ -79,16 +83,14 @@ func (b *bench) fleetRow(ctx context.Context, t *table, size fleetSize, ceiling 
 		}
 		d.sides = append(d.sides, side)
 	}
+	own := len(d.sides)
 	for _, r := range regions {
 		side, err := r.side(ctx, d.n, r.members...)
 		if err != nil {
 			return err
 		}
-		side.server.name = "SoftHSM2"
-		if r.module == "" {
-			side.server.name = "embedded HSM"
-		}
-		if b.profile != "" {
+		side.server.name = r.kind()
+		if b.profile != "" && r.earlier == "" {
 			side.profile, side.pprof = fmt.Sprintf("%s-%s", filepath.Base(r.dir), b.profile), r.members[0].pprof
 		}
 		d.sides = append(d.sides, side)
@@ -106,8 +108,8 @@ func (b *bench) fleetRow(ctx context.Context, t *table, size fleetSize, ceiling 
 		if err != nil {
 			return err
 		}
-		t.add(d.operation, s.server.name, s.cpu.String(), ratios(s.cpu, floor.cpu).text(2), number(s.mean()/floor.mean()),
-			number(s.rate.median()), number(s.p50.median()), number(m.anonymous))
+		t.add(d.operation, s.server.name, number(s.mean()), s.times(floor), d.sides[own].times(s),
+			number(s.meanRate()), number(s.p50.median()), number(m.anonymous))
 	}
 	return nil
 }
@@ -151,10 +153,7 @@ func (b *bench) auditRow(ctx context.Context, t *table, size fleetSize, ceiling 
 		return err
 	}
 	defer floor.load.close()
-	find := func(suffix string) []string {
-		names, _ := filepath.Glob(filepath.Join(r.members[0].dir, "data", "audit", "audit-*"+suffix)) // a valid pattern
-		return names
-	}
+	find := r.members[0].auditFiles
 	// The second segment that closes from now on has nothing but the fleet's traffic.
 	wanted := len(find(".head")) + 1
 	d := &duel{operation: size.String(), n: fleetConnections, sides: []*side{own, floor}}
@@ -164,8 +163,8 @@ func (b *bench) auditRow(ctx context.Context, t *table, size fleetSize, ceiling 
 		}
 	}
 	name := strings.TrimSuffix(find(".head")[wanted], ".head")
-	for (len(find(".jsonl")) > 1 || len(find(".tmp")) > 0) && ctx.Err() == nil {
-		time.Sleep(100 * time.Millisecond)
+	if err := r.awaitCompression(ctx); err != nil {
+		return err
 	}
 	now, err := own.processorTime()
 	if err != nil {
@@ -177,6 +176,21 @@ func (b *bench) auditRow(ctx context.Context, t *table, size fleetSize, ceiling 
 	t.add(size.String(), number(float64(len(text))/calls), number(segment/calls), number(beside/calls),
 		number((segment+beside)/calls), number(own.mean()/floor.mean()))
 	return err
+}
+
+// auditFiles lists the files of a node's audit log that have a suffix.
+func (m *member) auditFiles(suffix string) []string {
+	names, _ := filepath.Glob(filepath.Join(m.dir, "data", "audit", "audit-*"+suffix)) // a valid pattern
+	return names
+}
+
+// awaitCompression waits until every closed segment of the audit logs is compressed.
+func (g *group) awaitCompression(ctx context.Context) error {
+	return await(ctx, "the audit log is not compressed", func() (bool, error) {
+		return !slices.ContainsFunc(g.members, func(m *member) bool {
+			return len(m.auditFiles(".jsonl")) > 1 || len(m.auditFiles(".tmp")) > 0
+		}), nil
+	})
 }
 
 // segmentSizes returns the text of a compressed segment, its size, and that of the files beside it.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -19,6 +20,7 @@ import (
 // settings are how a region differs from one node with the embedded HSM and all defaults.
 type settings struct {
 	nodes      int
+	earlier    string   // another program than the one that is measured
 	module     string   // a PKCS#11 library that has SoftHSM2's tokens
 	env        []string // of the nodes
 	loadedKeys int
@@ -27,32 +29,62 @@ type settings struct {
 	changed bool
 }
 
-// blocks returns the node's configuration of HSM and audit log.
-func (s *settings) blocks() string {
-	kind, more := "embedded", ""
-	if s.module != "" {
-		kind = "pkcs11"
-		more = fmt.Sprintf("  module = %q\n  token = %q\n  allow_oaep_sha1_transport = true\n", s.module, trentToken)
+// kind names the server in a table.
+func (s *settings) kind() string {
+	switch {
+	case s.earlier != "":
+		return filepath.Base(s.earlier)
+	case s.module != "":
+		return "SoftHSM2"
 	}
-	text := fmt.Sprintf("hsm %q {\n  pin_file = \"pin\"\n  loaded_keys = %d\n%s}\n", kind, s.loadedKeys, more)
-	if s.zstd {
+	return "embedded HSM"
+}
+
+// blocks returns the node's configuration of HSM and audit log.
+func (g *group) blocks() string {
+	kind, more := "embedded", ""
+	if g.module != "" {
+		kind = "pkcs11"
+		more = fmt.Sprintf("  module = %q\n  token = %q\n  allow_oaep_sha1_transport = true\n", g.module, trentToken)
+	}
+	if g.knows("loaded_keys") {
+		more += fmt.Sprintf("  loaded_keys = %d\n", g.loadedKeys)
+	}
+	text := fmt.Sprintf("hsm %q {\n  pin_file = \"pin\"\n%s}\n", kind, more)
+	if g.zstd {
 		text += "audit {\n  compress = \"zstd\"\n}\n"
 	}
 	return text
+}
+
+// knows reports whether the program has a setting or a quota. An earlier release may lack it.
+func (g *group) knows(name string) bool {
+	if g.earlier == "" {
+		return true
+	}
+	program, _ := os.ReadFile(g.earlier) // a missing program fails at its start
+	return bytes.Contains(program, []byte(name))
 }
 
 // fleetRegion is a running region with a fleet.
 type fleetRegion struct {
 	*group
 	*fleet
-	launcher *awsclient.Client // assumes the roles
+	// For each account, its root user and the user who assumes its roles.
+	owners    []*sigv4.Signer
+	launchers []*awsclient.Client
 }
+
+// owner is the root user of the account that has a key.
+func (r *fleetRegion) owner(key int) *sigv4.Signer { return r.owners[key%r.accounts()] }
 
 // filled is what a later run must know of a region that -keep has kept.
 type filled struct {
-	Root, Launcher sigv4.Credentials
-	Keys           []fleetKey
+	Accounts []filledAccount
+	Keys     []fleetKey
 }
+
+type filledAccount struct{ Root, Launcher sigv4.Credentials }
 
 // startFleet starts a region and fills it, unless an earlier run has left one.
 func (b *bench) startFleet(ctx context.Context, size fleetSize, s settings) (_ *fleetRegion, err error) {
@@ -72,7 +104,7 @@ func (b *bench) startFleet(ctx context.Context, size fleetSize, s settings) (_ *
 	switch {
 	case err == nil:
 		if err = json.Unmarshal(kept, &f); err == nil {
-			err = r.restart(ctx, f.Root)
+			err = r.restart(ctx, f.Accounts)
 		}
 	case errors.Is(err, fs.ErrNotExist):
 		b.progress("filling a region with %d keys", size.keys)
@@ -84,12 +116,10 @@ func (b *bench) startFleet(ctx context.Context, size fleetSize, s settings) (_ *
 	if err != nil {
 		return nil, err
 	}
-	if r.launcher, err = r.client(f.Launcher); err != nil {
-		return nil, err
-	}
 	r.key, r.session = f.Keys, make([]*sigv4.Signer, size.sessions)
 	for i := range r.session {
-		if r.session[i], err = assumeRole(ctx, r.launcher, i, time.Hour); err != nil {
+		r.session[i], err = r.assumeRole(ctx, i, time.Hour)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -101,7 +131,10 @@ func (b *bench) fleetDir(size fleetSize, s settings) (string, error) {
 	if s.nodes > 1 || s.changed {
 		return b.fresh("fleet")
 	}
-	name := fmt.Sprint("fleet-", size.keys)
+	name := fmt.Sprintf("fleet-%d-in-%d", size.keys, size.accounts())
+	if s.earlier != "" { // an earlier release cannot open what this one has stored
+		name += "-" + filepath.Base(s.earlier)
+	}
 	if s.module != "" {
 		name += "-softhsm"
 	}
@@ -112,10 +145,7 @@ func (b *bench) fleetDir(size fleetSize, s settings) (string, error) {
 }
 
 // restart starts the only node of a region that was kept.
-func (r *fleetRegion) restart(ctx context.Context, root sigv4.Credentials) (err error) {
-	if r.signer, err = sigv4.NewSigner(root, regionName, "kms"); err != nil {
-		return err
-	}
+func (r *fleetRegion) restart(ctx context.Context, accounts []filledAccount) error {
 	if err := r.certificate(); err != nil {
 		return err
 	}
@@ -123,7 +153,48 @@ func (r *fleetRegion) restart(ctx context.Context, root sigv4.Credentials) (err 
 	if err != nil {
 		return err
 	}
-	return m.start(ctx)
+	if err := m.start(ctx); err != nil {
+		return err
+	}
+	return r.signIn(accounts)
+}
+
+// signIn makes the signers and clients of the accounts.
+func (r *fleetRegion) signIn(accounts []filledAccount) error {
+	for _, a := range accounts {
+		root, err := sigv4.NewSigner(a.Root, regionName, "kms")
+		if err != nil {
+			return err
+		}
+		launcher, err := r.client(a.Launcher)
+		if err != nil {
+			return err
+		}
+		r.owners, r.launchers = append(r.owners, root), append(r.launchers, launcher)
+	}
+	return nil
+}
+
+// createAccount makes the nth account with its roles.
+func (r *fleetRegion) createAccount(ctx context.Context, n int) (a filledAccount, err error) {
+	a.Root = r.signer.Credentials
+	if n > 0 {
+		out, err := r.operator(ctx, "account", "create", fleetAccount(n), "--format", "json", "--config", r.members[0].config)
+		if err != nil {
+			return a, err
+		}
+		var made credentialsXML
+		if err := json.Unmarshal(out, &made); err != nil {
+			return a, err
+		}
+		a.Root = made.credentials()
+	}
+	root, err := r.client(a.Root)
+	if err != nil {
+		return a, err
+	}
+	a.Launcher, err = createRoles(ctx, root, fleetAccount(n))
+	return a, err
 }
 
 // fill makes a region of one node, with the fleet's roles and keys.
@@ -141,16 +212,21 @@ func (r *fleetRegion) fill(ctx context.Context) (f filled, err error) {
 	}
 	m := r.members[0]
 	for _, quota := range []string{"KMS keys", "Stored MiB per Region", "Stored MiB per account"} {
+		if !r.knows(quota) {
+			continue
+		}
 		if _, err := r.operator(ctx, "quotas", "set", quota, "1000000", "--config", m.config); err != nil {
 			return f, err
 		}
 	}
-	f = filled{Root: r.signer.Credentials, Keys: make([]fleetKey, r.keys)}
-	root, err := r.client(f.Root)
-	if err != nil {
-		return f, err
+	f = filled{Accounts: make([]filledAccount, r.accounts()), Keys: make([]fleetKey, r.keys)}
+	for n := range f.Accounts {
+		f.Accounts[n], err = r.createAccount(ctx, n)
+		if err != nil {
+			return f, err
+		}
 	}
-	if f.Launcher, err = createRoles(ctx, root); err != nil {
+	if err := r.signIn(f.Accounts); err != nil {
 		return f, err
 	}
 	l, err := newLoad(ctx, m.endpoint, proposers)
@@ -159,7 +235,7 @@ func (r *fleetRegion) fill(ctx context.Context) (f filled, err error) {
 	}
 	defer l.close()
 	err = l.each(ctx, r.keys, func(c *conn, i int) (err error) {
-		f.Keys[i], err = createFleetKey(c, i)
+		f.Keys[i], err = r.createKey(c, i)
 		return err
 	})
 	if err == nil {

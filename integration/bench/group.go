@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -44,7 +45,7 @@ type member struct {
 const groupPIN = "bench bench bench"
 
 func (b *bench) newGroup(s settings) *group {
-	return &group{settings: s, b: b, program: b.trent, roots: x509.NewCertPool()}
+	return &group{settings: s, b: b, program: cmp.Or(s.earlier, b.trent), roots: x509.NewCertPool()}
 }
 
 // startGroup starts a region of n nodes.

@@ -27,6 +27,19 @@ func (r *result) milliseconds(p float64) string { return number(milliseconds(per
 
 func (r *result) rate() float64 { return float64(r.requests) / r.took.Seconds() }
 
+// add takes in the requests of another run.
+func (r *result) add(other *result) {
+	r.requests += other.requests
+	r.took += other.took
+	r.sorted = append(r.sorted, other.sorted...)
+	slices.Sort(r.sorted)
+}
+
+// times divides a percentile of the latency by that of another run.
+func (r *result) times(other *result, p float64) float64 {
+	return float64(percentile(r.sorted, p)) / float64(percentile(other.sorted, p))
+}
+
 // load keeps a number of connections open and busy.
 type load struct{ conns []*conn }
 

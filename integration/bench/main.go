@@ -4,7 +4,9 @@
 // It guarantees:
 //   - the servers are separate processes, built and started here, and their processor time is the kernel's count for them, without the load
 //     generator's;
-//   - things that are compared are measured in interleaved rounds, and the median is reported with its range, which shows if the machine was busy;
+//   - things that are compared are measured in interleaved rounds, whose range shows if the machine
+//     was busy;
+//   - the ceiling has the settings of the compiler and of the collector that Trent has;
 //   - every request has its own signature and goes over TLS, as with the AWS SDKs, and every answer is checked.
 //
 // `make bench` runs it; -quick gives a first impression, -parts chooses.
@@ -62,7 +64,9 @@ var parts = []part{
 	{"audit", "the bytes of a fleet's call in the compressed audit log", (*bench).auditSize},
 	{"distant", "loaded and cold keys on an HSM that is 2 ms away", (*bench).distantHSM},
 	{"nodes", "fleet traffic on one, three and five nodes", (*bench).nodes},
-	{"schedule", "latency at half the peak rate, and a storm of new connections", (*bench).schedule},
+	{"follower", "the same with all requests to one node", (*bench).follower},
+	{"accounts", "two busy accounts compared with one", (*bench).accounts},
+	{"schedule", "latency at half the peak rate compared with the ceiling's, and a storm of new connections", (*bench).schedule},
 	{"soak", "memory, file descriptors and cost over a long time; runs only if named", (*bench).soak},
 	{"crypto", "Encrypt, Decrypt and GenerateDataKey compared with the ceiling", (*bench).crypto},
 	{"served", "encryption for an external key store, compared with an ordinary Encrypt, and at the rate at which AWS sends requests", (*bench).served},
@@ -118,7 +122,7 @@ func parseFlags(args []string) (*options, error) {
 	}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.DurationVar(&o.duration, "duration", 60*time.Second, "time limit for one measurement: one operation at one number of connections, all rounds")
-	f.IntVar(&o.rounds, "rounds", 9, "interleaved rounds of a measurement; the median is reported")
+	f.IntVar(&o.rounds, "rounds", 9, "interleaved rounds of a measurement")
 	f.StringVar(&o.parts, "parts", "all", "parts to run, joined by commas: "+strings.Join(names, ", "))
 	f.BoolVar(&o.quick, "quick", false, "a first impression: three rounds, six seconds for a measurement, fewer keys")
 	f.StringVar(&o.conns, "conns", "", "numbers of connections, joined by commas (1,8,32,64; CreateKey: 1,8,64)")
@@ -129,8 +133,8 @@ func parseFlags(args []string) (*options, error) {
 	f.DurationVar(&o.election, "election", time.Second, "election_timeout of the nodes of the parts region and failover")
 	f.IntVar(&o.runs, "runs", 10, "runs of each fault of the part failover, and snapshots and starts of the part million")
 	f.IntVar(&o.pairs, "pairs", 0, "number of pairs in the encryption context")
-	f.StringVar(&o.trent, "trent", "", "trent program to measure (built from this tree if not given)")
-	f.StringVar(&o.before, "before", "", "other trent programs, such as the one before a change, joined by commas, which the part crypto measures in the same rounds")
+	f.StringVar(&o.trent, "trent", "", "trent program to measure, with this program as the ceiling (both are built from this tree if not given)")
+	f.StringVar(&o.before, "before", "", "other trent programs, such as the one before a change, joined by commas, which the parts fleet, nodes and crypto measure in the same rounds")
 	f.StringVar(&o.markdown, "markdown", "", "file to write the tables to as Markdown")
 	f.StringVar(&o.profile, "cpuprofile", "", "file to write a CPU profile of trent to, taken during the parts fleet and sync; -trent must be built with -tags profile")
 	f.IntVar(&o.fleetFrom, "fleet-from", 1, "leave out fleets with fewer keys")

@@ -2,145 +2,159 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 )
 
-// nodes compares fleet traffic in regions of one, three and five nodes, in turns.
+// nodes compares regions of one, three and five nodes behind a load balancer.
 func (b *bench) nodes(ctx context.Context) error {
-	d := &duel{operation: "nodes", n: fleetConnections}
-	defer d.close()
-	var names []string
-	for _, n := range []int{1, 3, 5} {
-		r, err := b.startFleet(ctx, smallFleet, settings{nodes: n})
+	return b.compareRegions(ctx, "all nodes", func(all []*member) []*member { return all })
+}
+
+// follower compares the same regions when one node gets all requests.
+func (b *bench) follower(ctx context.Context) error {
+	return b.compareRegions(ctx, "one node", func(all []*member) []*member { return all[len(all)-1:] })
+}
+
+func (b *bench) compareRegions(ctx context.Context, where string, to func([]*member) []*member) error {
+	conns, err := b.connections(fleetConnections)
+	if err != nil {
+		return err
+	}
+	var regions []*fleetRegion
+	kinds := []settings{{nodes: 1}}
+	for _, program := range append([]string{""}, b.earlier()...) {
+		kinds = append(kinds, settings{nodes: 3, earlier: program}, settings{nodes: 5, earlier: program})
+	}
+	for _, s := range kinds {
+		r, err := b.startFleet(ctx, smallFleet, s)
 		if err != nil {
 			return err
 		}
 		defer r.close()
-		ways := [][]*member{r.members[n-1:], r.members}
-		for _, to := range ways[:min(n, len(ways))] {
-			s, err := r.side(ctx, d.n, to...)
+		regions = append(regions, r)
+	}
+	t := &table{
+		title: fmt.Sprintf("Fleet traffic (%v) to %s of a region", smallFleet, where),
+		head: []string{
+			"nodes, connections", "µs of all nodes", "times one node's", "requests/s", "p50 µs", "p99 µs",
+			"requests a round", "reads and writes", "context switches", "idle ms/s",
+		},
+	}
+	t.note("All nodes and the load generator share the processors. The counts are of all nodes, for a request.")
+	for _, n := range conns {
+		if err := b.regionRows(ctx, t, n, regions, to); err != nil {
+			return err
+		}
+	}
+	b.report.print(t)
+	return nil
+}
+
+func (b *bench) regionRows(ctx context.Context, t *table, conns int, regions []*fleetRegion, to func([]*member) []*member) error {
+	d := &duel{operation: "nodes", n: conns}
+	defer d.close()
+	for _, r := range regions {
+		s, err := r.side(ctx, conns, to(r.members)...)
+		if err != nil {
+			return err
+		}
+		if b.profile != "" && r.earlier == "" {
+			s.profile, s.pprof = fmt.Sprintf("nodes-%d-%s", len(r.members), b.profile), to(r.members)[0].pprof
+		}
+		d.sides = append(d.sides, s)
+	}
+	if err := d.fight(ctx, b); err != nil {
+		return err
+	}
+	for i, s := range d.sides {
+		r := regions[i]
+		name := fmt.Sprintf("%d, %d", len(r.members), conns)
+		if r.earlier != "" {
+			name += ", " + r.kind()
+		}
+		before := r.counts()
+		got, err := s.load.run(ctx, s.traffic, b.slice(len(d.sides)), 0)
+		if err != nil {
+			return err
+		}
+		after, n := r.counts(), float64(got.requests)
+		shared := "–" // a sole voter needs no rounds
+		if len(r.members) > 1 {
+			shared = number(n / (after.rounds - before.rounds))
+		}
+		t.add(name, number(s.mean()), s.times(d.sides[0]), number(s.meanRate()), number(s.p50.median()), number(s.p99.median()),
+			shared, number((after.calls-before.calls)/n), number((after.switches-before.switches)/n))
+	}
+	return idleCost(d.sides, t.rows[len(t.rows)-len(d.sides):])
+}
+
+// counts are read rounds, system calls that read or write, and context switches. Unlike processor
+// time, they depend little on the machine.
+type counts struct{ rounds, calls, switches float64 }
+
+func (g *group) counts() (c counts) {
+	for _, m := range g.members {
+		v, _ := m.metrics() // a node that does not answer fails the load too
+		c.rounds += v["trent_raft_read_rounds_total"]
+		c.calls += m.calls()
+		c.switches += m.switches()
+	}
+	return c
+}
+
+// idleCost adds to each side's row the processor time of a second without requests.
+func idleCost(sides []*side, rows [][]string) error {
+	const pause = 2 * time.Second
+	used := make([]time.Duration, len(sides))
+	for range 2 {
+		time.Sleep(pause) // the first one lets the last requests' work end
+		for i, s := range sides {
+			now, err := s.processorTime()
 			if err != nil {
 				return err
 			}
-			s.shared = true
-			d.sides, names = append(d.sides, s), append(names, fmt.Sprintf("%d, to %d of them", n, len(to)))
+			used[i] = now - used[i]
 		}
+	}
+	for i := range rows {
+		rows[i] = append(rows[i], number(milliseconds(used[i])/pause.Seconds()))
+	}
+	return nil
+}
+
+// busyConnections keep a node on two processors busy.
+const busyConnections = 32
+
+// accounts compares two busy accounts with one, on the same node and with as many connections.
+func (b *bench) accounts(ctx context.Context) error {
+	r, err := b.startFleet(ctx, smallFleet, settings{})
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	d := &duel{operation: "accounts", n: busyConnections}
+	defer d.close()
+	for n := 1; n <= 2; n++ {
+		s, err := r.side(ctx, d.n, r.members...)
+		if err != nil {
+			return err
+		}
+		s.traffic, s.shared = r.from(n), true
+		d.sides = append(d.sides, s)
 	}
 	if err := d.fight(ctx, b); err != nil {
 		return err
 	}
 	t := &table{
-		title: fmt.Sprintf("Fleet traffic (%v) in a region, 8 connections", smallFleet),
-		head:  []string{"nodes", "µs of all nodes", "times one node's", "requests/s", "p50 µs", "p99 µs"},
+		title: fmt.Sprintf("Fleet traffic of busy accounts on one node, %d connections in all", d.n),
+		head:  []string{"accounts", "requests/s", "times one account's", "p50 µs", "p99 µs"},
 	}
-	t.note("All nodes and the load generator share the processors.")
+	one := d.sides[0]
 	for i, s := range d.sides {
-		t.add(names[i], s.cpu.String(), ratios(s.cpu, d.sides[0].cpu).text(2),
-			number(s.rate.median()), number(s.p50.median()), number(s.p99.median()))
+		t.add(fmt.Sprint(i+1), number(s.meanRate()), ratios(s.rate, one.rate).around(s.meanRate()/one.meanRate(), 2),
+			number(s.p50.median()), number(s.p99.median()))
 	}
 	b.report.print(t)
-	return nil
-}
-
-// schedule measures latency at half the peak rate, and what new connections cost.
-func (b *bench) schedule(ctx context.Context) error {
-	t := &table{
-		title: fmt.Sprintf("Fleet traffic (%v) on schedule at half the peak rate, while audit segments are compressed", smallFleet),
-		head:  []string{"nodes", "requests/s", "snapshots", "p50 ms", "p99 ms", "p99.9 ms"},
-	}
-	t.note("Latency counts from when a request was due. 64 connections over all nodes.")
-	storm := &table{
-		title: fmt.Sprintf("%d clients connect, 256 at a time, each with a full TLS handshake and a new session", stormClients),
-		head:  []string{"nodes", "connections/s", "µs of all nodes for each", "p50 ms", "p99 ms", "longest ms of a client that stays"},
-	}
-	for _, n := range []int{1, 3} {
-		r, err := b.startFleet(ctx, smallFleet, settings{nodes: n, zstd: true})
-		if err != nil {
-			return err
-		}
-		s, err := r.side(ctx, 64, r.members...)
-		if err == nil {
-			err = errors.Join(r.onSchedule(ctx, s, b.duration, t), r.storm(ctx, s, storm))
-			s.load.close()
-		}
-		r.close()
-		if err != nil {
-			return err
-		}
-	}
-	b.report.print(t)
-	b.report.print(storm)
-	return nil
-}
-
-func (r *fleetRegion) onSchedule(ctx context.Context, s *side, d time.Duration, t *table) error {
-	peak, err := s.load.run(ctx, r.fleet, d/4, 0)
-	if err != nil {
-		return err
-	}
-	const snapshots = 3
-	taken := make(chan error, 1)
-	go func() {
-		var err error
-		for i := 0; i < snapshots && err == nil; i++ {
-			time.Sleep(d / (snapshots + 1))
-			err = r.snapshot(ctx, r.members[i%len(r.members)])
-		}
-		taken <- err
-	}()
-	got, err := s.load.paced(ctx, r.fleet, max(int(peak.rate()/2), 1), d)
-	if err = errors.Join(err, <-taken); err != nil {
-		return err
-	}
-	t.add(fmt.Sprint(len(r.members)), number(got.rate()), fmt.Sprint(snapshots),
-		got.milliseconds(0.5), got.milliseconds(0.99), got.milliseconds(0.999))
-	return nil
-}
-
-const stormClients = 2000
-
-// storm is a fleet that restarts. The connections stay open until all are there.
-func (r *fleetRegion) storm(ctx context.Context, s *side, t *table) (err error) {
-	newcomers := &fleet{fleetSize: r.fleetSize, key: r.key}
-	for i := range stormClients {
-		signer, err := assumeRole(ctx, r.launcher, r.sessions+i, time.Hour)
-		if err != nil {
-			return err
-		}
-		newcomers.session = append(newcomers.session, signer)
-	}
-	before, err := s.processorTime()
-	if err != nil {
-		return err
-	}
-	opened, took := &load{conns: make([]*conn, stormClients)}, make([]time.Duration, stormClients)
-	defer opened.close()
-	start := time.Now()
-	stay, err := writesDuring(func(int) error {
-		time.Sleep(5 * time.Millisecond)
-		c := s.load.conns[0]
-		_, err := c.do(r.next(&c.drawn))
-		return err
-	}, func() error {
-		return (&load{conns: make([]*conn, 256)}).each(ctx, stormClients, func(_ *conn, i int) error {
-			began := time.Now()
-			c, err := dial(ctx, r.members[i%len(r.members)].endpoint)
-			if opened.conns[i] = c; err == nil {
-				_, err = c.do(newcomers.request(&c.drawn, "Decrypt", r.drawKey(), i))
-			}
-			took[i] = time.Since(began)
-			return err
-		})
-	})
-	got := newResult(start, took)
-	after, err2 := s.processorTime()
-	if err = errors.Join(err, err2); err != nil {
-		return err
-	}
-	t.add(fmt.Sprint(len(r.members)), number(got.rate()), number(microseconds(after-before)/stormClients),
-		got.milliseconds(0.5), got.milliseconds(0.99), number(slices.Max(stay)-5))
 	return nil
 }

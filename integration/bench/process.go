@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -95,6 +97,32 @@ func (p *process) cpu() (time.Duration, error) {
 		return 0, fmt.Errorf("processor time of process %d: %w", p.cmd.Process.Pid, err)
 	}
 	return time.Duration(t.Nano()), nil
+}
+
+// switches counts how often the process's threads have left a processor (proc(5)).
+func (p *process) switches() (n float64) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p.cmd.Process.Pid)) // a valid pattern
+	for _, file := range threads {
+		n += sumOf(file, "voluntary_ctxt_switches", "nonvoluntary_ctxt_switches")
+	}
+	return n
+}
+
+// calls counts the process's system calls that read or write.
+func (p *process) calls() float64 {
+	return sumOf(fmt.Sprintf("/proc/%d/io", p.cmd.Process.Pid), "syscr", "syscw")
+}
+
+// sumOf adds counters in a file of /proc. Those that the kernel does not show count as 0.
+func sumOf(file string, names ...string) (sum float64) {
+	text, _ := os.ReadFile(file)
+	for line := range strings.Lines(string(text)) {
+		if name, value, _ := strings.Cut(line, ":"); slices.Contains(names, name) {
+			n, _ := strconv.ParseFloat(strings.TrimSpace(value), 64)
+			sum += n
+		}
+	}
+	return sum
 }
 
 // memory is the resident memory of a process in MiB. file is the mapped part of files: pages of the page cache, which the kernel reclaims when it

@@ -75,18 +75,20 @@ func (b *bench) soak(ctx context.Context) error {
 // change replaces sessions, and rotates a key or replaces it by a new one.
 func (r *fleetRegion) change(ctx context.Context, c *conn, second int) (err error) {
 	for i := second * soakSessions; i < (second+1)*soakSessions; i++ {
-		if r.session[i%r.sessions], err = assumeRole(ctx, r.launcher, r.sessions+i, soakSessionLasts); err != nil {
+		r.session[i%r.sessions], err = r.assumeRole(ctx, r.sessions+i, soakSessionLasts)
+		if err != nil {
 			return err
 		}
 	}
 	key := r.drawKey()
+	root := r.owner(key)
 	old := fields{"KeyId": r.key[key].ARN}
 	if second%2 == 0 {
-		return c.call("RotateKeyOnDemand", old, nil)
+		return c.call(root, "RotateKeyOnDemand", old, nil)
 	}
-	err = errors.Join(c.call("DeleteAlias", fields{"AliasName": fleetAlias(key)}, nil), c.call("ScheduleKeyDeletion", old, nil))
+	err = errors.Join(c.call(root, "DeleteAlias", fields{"AliasName": fleetAlias(key)}, nil), c.call(root, "ScheduleKeyDeletion", old, nil))
 	if err == nil {
-		r.key[key], err = createFleetKey(c, key)
+		r.key[key], err = r.createKey(c, key)
 	}
 	return err
 }

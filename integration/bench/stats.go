@@ -25,11 +25,14 @@ func (s samples) median() float64 {
 func (s samples) String() string { return s.text(digits(s.median())) }
 
 // text returns the median with the range, with the given number of decimals.
-func (s samples) text(decimals int) string {
+func (s samples) text(decimals int) string { return s.around(s.median(), decimals) }
+
+// around returns a figure with the range of the samples.
+func (s samples) around(figure float64, decimals int) string {
 	if len(s) == 0 {
 		return "–"
 	}
-	return fmt.Sprintf("%.*f (%.*f–%.*f)", decimals, s.median(), decimals, slices.Min(s), decimals, slices.Max(s))
+	return fmt.Sprintf("%.*f (%.*f–%.*f)", decimals, figure, decimals, slices.Min(s), decimals, slices.Max(s))
 }
 
 // digits chooses decimals so that about three figures show.

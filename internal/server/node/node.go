@@ -27,6 +27,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
 	"github.com/trentkms/trent/hsm/soft"
+	"github.com/trentkms/trent/internal/base/collector"
 	"github.com/trentkms/trent/internal/base/memory"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/internal/server/continuous"
@@ -124,7 +125,7 @@ func OpenWith(cfg *config.File, log *slog.Logger, bootstrap bool, outside Outsid
 
 // openAt is OpenWith for a log that is in another directory for the time being.
 func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, outside Outside) (_ *Node, err error) {
-	paceCollector(memory.Process().Limit)
+	collector.Pace(memory.Process().Limit)
 	rehearsal := rehearsesIn(raftDir)
 	if rehearsal {
 		cfg = Isolated(cfg)

@@ -1,4 +1,5 @@
-package node
+// Package collector decides how much garbage a server lets accumulate between collections.
+package collector
 
 import (
 	"os"
@@ -29,8 +30,8 @@ type gcPacer struct {
 // gcEnd becomes garbage at once, so that its finalizer runs after each collection.
 type gcEnd struct{ _ *int }
 
-// paceCollector applies gcHeadroom from now on, unless the operator has set GOGC.
-func paceCollector(memoryLimit int64) {
+// Pace applies gcHeadroom from now on, unless the operator has set GOGC.
+func Pace(memoryLimit int64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}

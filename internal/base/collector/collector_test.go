@@ -1,4 +1,4 @@
-package node
+package collector
 
 import (
 	"runtime/metrics"
@@ -23,6 +23,6 @@ func BenchmarkCollector(b *testing.B) {
 		b.ReportMetric(float64(spent[1].Value.Uint64()-cycles)*1e6/float64(b.N), "collections/Mop")
 	}
 	b.Run("default", garbage)
-	paceCollector(0) // for the rest of the process
+	Pace(0) // for the rest of the process
 	b.Run("paced", garbage)
 }
