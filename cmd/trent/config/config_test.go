@@ -52,6 +52,34 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
+func TestBackupTarget(t *testing.T) {
+	parse := func(settings string) (*File, error) {
+		return Parse("/etc/trent/node.hcl", []byte(minimal+"backup {\nevery = \"6h\"\ndirectory = \"b/own\"\n"+settings+"\n}\n"))
+	}
+	f, err := parse("target = \"far\"\nretention = \"45d\"\ncontinuous = true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b := f.Backup; b.Target != "/etc/trent/far" || b.Retention != 45*24*time.Hour || b.VerifyEvery != time.Hour {
+		t.Errorf("got %+v, want /etc/trent/far, 45 days and an hour", b)
+	}
+	for settings, want := range map[string]string{
+		`target = "s3://b"`:                     "needs an s3 block",
+		`target = "https://s3.example/b"`:       "or a directory",
+		`target = "b/own"`:                      "own directory",
+		`target = "b"`:                          "own directory",
+		"target = \"far\"\ns3 {\n}":             "needs a target like",
+		`retention = "45d"`:                     "retention needs a target",
+		`verify_every = "1h"`:                   "verify_every needs a target",
+		"target = \"far\"\nretention = \"45m\"": "less than the time between",
+		"target = \"far\"\nretention = \"0\"":   "leave it out",
+	} {
+		if _, err := parse(settings); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Parse(%s) = %v, want an error with %q", settings, err, want)
+		}
+	}
+}
+
 // TestRelativeFile: a path derived from a setting is relative to the file's folder only once, even if that is relative itself.
 func TestRelativeFile(t *testing.T) {
 	f, err := Parse("eu/node.hcl", []byte(minimal+"audit {\n  dir = \"log\"\n}\n"))

@@ -32,15 +32,22 @@ type checkReport struct {
 	Problems []string `json:"problems"`
 	// Untested is what the check had to leave out.
 	Untested []string `json:"untested,omitempty"`
+	// Notes are no problems, but may not be what the operator expects.
+	Notes []string `json:"notes,omitempty"`
 }
+
+// remark is a finding that is no problem.
+type remark string
+
+func (r remark) Error() string { return string(r) }
 
 func checkCommand() *cobra.Command {
 	var path string
 	var form cli.Format
 	cmd := &cobra.Command{
 		Use: "check", Short: "Check a configuration and the files it refers to", Args: cli.Arguments(cobra.NoArgs),
-		Long: "Check a configuration and the files it refers to, without changing anything. Run it as the node's\n" +
-			"user.\n\n" +
+		Long: "Check a configuration and the files it refers to. Run it as the node's user. It changes nothing,\n" +
+			"except that it writes, reads and deletes a test file in the backup's target.\n\n" +
 			"The check tries the PIN or seal. To avoid locking a PKCS#11 token, it skips the PIN if the token has\n" +
 			"counted a failed login, and it remembers a PIN file that was refused.",
 		Example: "  trent operator check --config /etc/trent/node.hcl",
@@ -61,7 +68,9 @@ func checkCommand() *cobra.Command {
 			}
 			r := checkReport{File: found, Region: cfg.Region, Problems: []string{}}
 			for _, problem := range problems(cmd.Context(), cfg) {
-				if errors.Is(problem, node.ErrNotTried) {
+				if _, ok := errors.AsType[remark](problem); ok {
+					r.Notes = append(r.Notes, problem.Error())
+				} else if errors.Is(problem, node.ErrNotTried) {
 					r.Untested = append(r.Untested, problem.Error())
 				} else {
 					r.Problems = append(r.Problems, problem.Error())
@@ -89,6 +98,11 @@ func (r *checkReport) print(out io.Writer, form cli.Format) error {
 	}
 	for _, what := range r.Untested {
 		if err := terminal.Say(out, "NOT TESTED: %s\n", what); err != nil {
+			return err
+		}
+	}
+	for _, note := range r.Notes {
+		if err := terminal.Say(out, "NOTE: %s\n", note); err != nil {
 			return err
 		}
 	}
@@ -141,6 +155,7 @@ func problems(ctx context.Context, cfg *config.File) (all []error) {
 			_, err := exec.LookPath(cfg.Backup.Command[0])
 			note("backup: command", err)
 		}
+		all = append(all, targetFindings(ctx, cfg)...)
 	}
 	for i := range cfg.Events {
 		if file := cfg.Events[i].TokenFile; file != "" {

@@ -1,11 +1,9 @@
 package operatorcmd
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -38,15 +36,19 @@ func (c *configFlags) add(cmd *cobra.Command) {
 	f.StringVar(&o.PKCS11Token, "pkcs11-token", "", "label of the PKCS#11 token")
 	f.StringVar(&o.PINFile, "pin-file", "", "file with the HSM's PIN, in place of a seal")
 	f.BoolVar(&o.AllowSHA1, "allow-oaep-sha1-transport", false, "let keys move between HSMs by OAEP with SHA-1; SoftHSM2 needs it on every node")
-	f.StringVar(&o.BackupS3, "backup-s3", "",
-		"back up continuously to s3://BUCKET/PREFIX/, with the AWS CLI and the file "+nodeconfig.S3Credentials+" beside the configuration")
-	f.StringVar(&o.BackupS3Endpoint, "backup-s3-endpoint", "", "URL of your own S3 server")
+	f.StringVar(&o.BackupTarget, "backup-target", "", "back up continuously to s3://BUCKET/PREFIX or to a directory; "+
+		"a bucket's access key is by default in the file "+nodeconfig.S3Credentials+" beside the configuration")
+	f.StringVar(&o.BackupS3, "backup-s3", "", "the same as --backup-target, for a bucket")
+	c.s3().add(cmd)
 	f.StringVar(&o.BackupCommand, "backup-command", "", "back up continuously with this program, which copies its argument off the machine")
 	f.StringVar(&o.TLSCertFile, "tls-cert-file", "", "the API's certificate (default: one from the region's CA)")
 	f.StringVar(&o.TLSKeyFile, "tls-key-file", "", "the certificate's key")
 	f.StringVar(&o.DataDir, "data-dir", "", "the node's data directory (default: the configuration's, or /var/lib/trent)")
 	f.StringVar(&c.path, "config", "", config.Usage)
 }
+
+// s3 returns the flags that say how a bucket is reached.
+func (c *configFlags) s3() *targetFlags { return (*targetFlags)(&c.options.S3) }
 
 // given reports whether a flag asks for a change of the configuration.
 func (c *configFlags) given() bool { return !reflect.ValueOf(c.options).IsZero() }
@@ -110,7 +112,7 @@ func (c *configFlags) load(cmd *cobra.Command, shared *nodeconfig.Shared) (*conf
 	if shared != nil && shared.Rehearsal {
 		tested = node.Isolated(cfg)
 	}
-	if err := setup.AsOwner(cfg, func() error { return c.test(cmd.Context(), tested) }); err != nil {
+	if err := setup.AsOwner(cfg, func() error { return refuse(cmd, problems(cmd.Context(), tested)) }); err != nil {
 		return nil, err
 	}
 	if err := setup.SaveConfig(cfg); err != nil {
@@ -119,21 +121,16 @@ func (c *configFlags) load(cmd *cobra.Command, shared *nodeconfig.Shared) (*conf
 	return cfg, terminal.Say(cmd.ErrOrStderr(), "Wrote %s.\n", path)
 }
 
-// test finds what would keep the node from starting or from shipping backups.
-func (c *configFlags) test(ctx context.Context, cfg *config.File) error {
-	all := problems(ctx, cfg)
-	if c.options.BackupS3 != "" {
-		if _, err := exec.LookPath("aws"); err != nil {
-			all = append(all, errors.New("--backup-s3 needs the AWS CLI: install the package awscli"))
-		}
-		if err := readable(filepath.Join(filepath.Dir(cfg.Path), nodeconfig.S3Credentials)); err != nil {
-			all = append(all, fmt.Errorf("--backup-s3 needs an access key, in the format of ~/.aws/credentials, that the node's user can read: %w", err))
-		}
-	}
+// refuse says the notes among the findings of a check, and returns its problems as one error.
+func refuse(cmd *cobra.Command, findings []error) error {
 	var list strings.Builder
-	for _, problem := range all {
-		if !errors.Is(problem, node.ErrNotTried) {
-			list.WriteString("\n- " + problem.Error())
+	for _, found := range findings {
+		if _, ok := errors.AsType[remark](found); ok {
+			if err := terminal.Say(cmd.ErrOrStderr(), "NOTE: %s\n", found); err != nil {
+				return err
+			}
+		} else if !errors.Is(found, node.ErrNotTried) {
+			list.WriteString("\n- " + found.Error())
 		}
 	}
 	if list.Len() == 0 {

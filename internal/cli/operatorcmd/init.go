@@ -28,7 +28,7 @@ func initCommand() *cobra.Command {
 			"for /etc/trent/node.hcl. --address turns on the API with TLS and the console (port 7600), health\n" +
 			"and metrics (7601), and the cluster port (7602). Without such flags the file is used as it is.",
 		Example: "  trent operator init --region eu-central-1 --address 10.0.0.1 --tls-name kms.example.internal \\\n" +
-			"    --seal tpm --recovery-key recovery.key.pub --backup-s3 s3://example-backup/eu-central-1/",
+			"    --seal tpm --recovery-key recovery.key.pub --backup-target s3://example-backup/eu-central-1/",
 		Args: cli.Arguments(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := cli.ProtectProcess(); err != nil {
@@ -48,6 +48,11 @@ func initCommand() *cobra.Command {
 			cfg, err := c.load(cmd, nil)
 			if err != nil {
 				return err
+			}
+			if !c.given() { // otherwise load has tested the target
+				if err := refuse(cmd, targetFindings(cmd.Context(), cfg)); err != nil {
+					return err
+				}
 			}
 			create := func(deliver func(setup.Region) error) error {
 				return c.asNode(cfg, func() error { return setup.Init(cmd.Context(), cfg, public, deliver) })

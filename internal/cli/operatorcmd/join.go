@@ -72,7 +72,7 @@ func joinCommand() *cobra.Command {
 			"first, which takes root for /etc/trent/node.hcl. A token carries no command and no setting of the\n" +
 			"HSM: repeat the flags for the seal and the backup. Without --address the file is used as it is.",
 		Example: "  trent operator join --token-file - --address 10.0.0.2 \\\n" +
-			"    --seal tpm --backup-s3 s3://example-backup/eu-central-1/",
+			"    --seal tpm --backup-target s3://example-backup/eu-central-1/",
 		Args: cli.Arguments(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.given() && c.options.Address == "" {

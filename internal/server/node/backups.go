@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -136,7 +135,7 @@ func openedBy(h *backup.Header) (names []string) {
 
 // lastSaved returns when the newest snapshot was taken that an earlier process saved and shipped, zero if there is none.
 func (n *Node) lastSaved() (taken time.Time) {
-	if len(n.cfg.Backup.Command) > 0 {
+	if n.ships() {
 		text, _ := os.ReadFile(filepath.Join(n.cfg.DataDir, shippedFile))
 		taken, _ = time.Parse(savedForm, string(text))
 	} else if have, _ := n.savedSnapshots(); len(have) > 0 {
@@ -162,7 +161,7 @@ func (n *Node) saveOne(ctx context.Context) (s savedSnapshot, err error) {
 
 // shipSnapshot runs the command, if there is one. Only then does the snapshot count as a success.
 func (n *Node) shipSnapshot(ctx context.Context, s savedSnapshot) error {
-	if len(n.cfg.Backup.Command) > 0 {
+	if n.ships() {
 		ctx, cancel := context.WithTimeout(ctx, afterTimeout)
 		defer cancel()
 		err := n.ship(ctx, s.path)
@@ -178,20 +177,6 @@ func (n *Node) shipSnapshot(ctx context.Context, s savedSnapshot) error {
 	n.saved.Store(s.taken.Unix())
 	if n.shipper != nil {
 		return n.shipper.SnapshotShipped(s.index)
-	}
-	return nil
-}
-
-// ship hands a snapshot or a segment to the command.
-func (n *Node) ship(ctx context.Context, path string) error {
-	if n.outside.Ship != nil {
-		return n.outside.Ship(ctx, path)
-	}
-	command := n.cfg.Backup.Command
-	cmd := exec.CommandContext(ctx, command[0], append(slices.Clone(command[1:]), path)...) //nolint:gosec // the operator's own
-	cmd.WaitDelay = time.Second                                                             // a child of a killed script may keep the output open
-	if out, err := cmd.CombinedOutput(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return fmt.Errorf("%s: %w: %s", command[0], errors.Join(err, ctx.Err()), lastOf(out))
 	}
 	return nil
 }
@@ -221,9 +206,6 @@ func (n *Node) openShipper(nodeID string) func(uint64, *raft.Log) {
 	}, func() float64 { return float64(n.shipper.Status().Gaps) }))
 	return n.shipper.Applied
 }
-
-// lastOf returns the end of a command's output.
-func lastOf(out []byte) string { return string(out[max(0, len(out)-1000):]) }
 
 // saveSnapshotHere writes a snapshot and reads it again as a restore would. The file gets its final name only when it is good.
 func (n *Node) saveSnapshotHere(ctx context.Context) (path string, taken time.Time, err error) {

@@ -6,7 +6,7 @@ import (
 
 // backupStatus is what this node knows of its target, nil if it ships nothing. It never waits.
 func (n *Node) backupStatus() *operator.BackupStatus {
-	if b := n.cfg.Backup; b == nil || len(b.Command) == 0 {
+	if !n.ships() {
 		return nil
 	}
 	status := &operator.BackupStatus{Target: "command", State: operator.BackupUnverified}

@@ -31,6 +31,7 @@ import (
 	"github.com/trentkms/trent/internal/base/memory"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/internal/server/continuous"
+	"github.com/trentkms/trent/internal/server/target"
 	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/diskmark"
@@ -83,6 +84,7 @@ type Node struct {
 	// uploadFailure is set while the target has not taken the newest snapshot.
 	uploadFailure atomic.Pointer[continuous.Failure]
 	shipper       *continuous.Shipper // nil without continuous backup
+	target        target.Target       // nil if there is none, or only a command
 	others        others
 	peers         atomic.Pointer[peerRisks]
 	started       time.Time
@@ -150,6 +152,9 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	}()
 	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
+	}
+	if err := n.openTarget(); err != nil {
+		return nil, err
 	}
 	module := outside.HSM
 	if module == nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/server/target"
 )
 
 // Outside is what a node finds outside of its program. The zero value is the machine; a simulator puts others in its place.
@@ -18,6 +19,8 @@ type Outside struct {
 	Cluster func(*cluster.Config)
 	// Ship takes the files of the backup block; nil: its command does.
 	Ship func(ctx context.Context, path string) error
+	// Target is where they are kept; nil: where the backup block says.
+	Target target.Target
 	// Level is the feature level that the node announces, as an earlier version would; 0: this version's.
 	Level int
 }

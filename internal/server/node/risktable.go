@@ -74,7 +74,7 @@ func (n *Node) noRecentBackup() string {
 
 func (n *Node) backupNotShipped() string {
 	behind := n.uploadFailure.Load() != nil || n.shipper != nil && n.shipper.Status().Unshipped > time.Minute
-	if b := n.cfg.Backup; b != nil && len(b.Command) > 0 && !behind {
+	if n.ships() && !behind {
 		return ""
 	}
 	return "No node ships its backups off its machine."

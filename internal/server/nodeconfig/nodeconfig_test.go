@@ -2,9 +2,8 @@ package nodeconfig
 
 import (
 	"os"
-	"os/exec"
-	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/internal/server/target"
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
@@ -79,7 +79,8 @@ func TestBadOptions(t *testing.T) {
 		{Options{Seal: "tpm", PINFile: "pin"}, "in place of"},
 		{Options{PKCS11Token: "trent"}, "go together"},
 		{Options{BackupS3: "bucket"}, "s3://bucket/prefix/"},
-		{Options{BackupS3: "s3://b", BackupS3Endpoint: "https://id:key@s3"}, S3Credentials},
+		{Options{BackupS3: "s3://b", S3: target.S3Options{Endpoint: "https://id:key@s3"}}, "credentials file"},
+		{Options{BackupTarget: "https://s3.example/b"}, "or a directory"},
 		{Options{Region: "Europe"}, `is unchanged, since the result would be invalid: region "Europe"`},
 		{Options{TLSCertFile: "cert.pem"}, "go together"},
 	} {
@@ -89,18 +90,28 @@ func TestBadOptions(t *testing.T) {
 	}
 }
 
-// TestS3Command: whatever is in the URL and the file's name reaches the AWS CLI as one argument each.
-func TestS3Command(t *testing.T) {
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "aws"), []byte("#!/bin/sh\nprintf '%s|' \"$@\" \"$AWS_SHARED_CREDENTIALS_FILE\"\n"), 0o700); err != nil { //nolint:gosec // a script
-		t.Fatal(err)
+// TestRetention: init configures it, and a node that joins prunes no more than the token's node.
+func TestRetention(t *testing.T) {
+	first := testutil.Must(Edit(path, packaged(t), &Options{Address: "10.0.0.1", BackupTarget: "s3://b/p"}, nil))(t)
+	if b := first.Backup; b.RetentionText != "45d" || b.S3.CredentialsFile != "/etc/trent/s3-credentials" {
+		t.Errorf("init writes %s, want 45d and the usual credentials file", first.Source)
 	}
-	command := testutil.Must(Edit(path, packaged(t), &Options{BackupS3: "s3://b/it's ${a} $(b)"}, nil))(t).Backup.Command
-	cmd := exec.CommandContext(t.Context(), command[0], append(command[1:], "a file")...) //nolint:gosec // under test
-	cmd.Env = []string{"PATH=" + dir + ":" + os.Getenv("PATH")}
-	const want = "s3|cp|--only-show-errors|a file|s3://b/it's ${a} $(b)/|/etc/trent/s3-credentials|"
-	if out, err := cmd.Output(); err != nil || string(out) != want {
-		t.Errorf("%q gives aws %q, %v; want %q", command, out, err, want)
+	for _, c := range []struct {
+		retention string
+		o         Options
+		want      string
+	}{
+		{`retention = "400d"`, Options{BackupTarget: "/mnt/far"}, "400d"},
+		{`retention = "400d"`, Options{BackupCommand: "ship"}, ""},
+		{"", Options{BackupTarget: "s3://b/p"}, ""},
+	} {
+		src := regexp.MustCompile(`retention += "45d"`).ReplaceAll(first.Source, []byte(c.retention))
+		token := testutil.Must(AddSettings(bareToken, testutil.Must(config.Parse(path, src))(t), false))(t)
+		c.o.Address = "10.0.0.2"
+		joined := testutil.Must(Edit(path, packaged(t), &c.o, testutil.Must(ReadSettings(token))(t)))(t)
+		if got := joined.Backup.RetentionText; got != c.want {
+			t.Errorf("join with %+v at a node with %q has the retention %q, want %q", c.o, c.retention, got, c.want)
+		}
 	}
 }
 
@@ -271,7 +282,7 @@ func FuzzSettings(f *testing.F) {
 			if err != nil || shared == nil {
 				continue
 			}
-			if cfg, err := Edit(path, src, &Options{Address: "10.0.0.2"}, shared); err == nil && (cfg.HSM != want || cfg.Backup != nil && cfg.Backup.Command != nil) {
+			if cfg, err := Edit(path, src, &Options{Address: "10.0.0.2"}, shared); err == nil && (cfg.HSM != want || cfg.Backup != nil && (cfg.Backup.Command != nil || cfg.Backup.Target != "")) {
 				t.Errorf("a token has written:\n%s", cfg.Source)
 			}
 		}

@@ -11,20 +11,15 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"github.com/hashicorp/hcl/v2/hclwrite"
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/trentkms/trent/cmd/trent/config"
-	"github.com/trentkms/trent/internal/client/clientenv"
+	"github.com/trentkms/trent/internal/server/target"
 )
-
-// S3Credentials is the file, beside the configuration, with the access key for Options.BackupS3.
-const S3Credentials = "s3-credentials" //nolint:gosec // a file's name
 
 // Options are the flags of init and join. One that is empty leaves its setting as it is.
 type Options struct {
@@ -40,8 +35,10 @@ type Options struct {
 	TLSCertFile, TLSKeyFile  string
 	NoConsole                bool
 
-	BackupS3, BackupS3Endpoint, BackupCommand string
-	NoBackup                                  bool
+	// BackupS3 is BackupTarget for buckets alone.
+	BackupTarget, BackupS3, BackupCommand string
+	S3                                    target.S3Options
+	NoBackup                              bool
 }
 
 // blank is the configuration to begin with where there is none.
@@ -84,7 +81,7 @@ func Edit(path string, src []byte, o *Options, shared *Shared) (*config.File, er
 	setPath(root, "data_dir", o.DataDir)
 	o.setHSM(root)
 	o.setAPI(root, shared == nil)
-	o.setBackup(root, filepath.Dir(path))
+	o.setBackup(root, filepath.Dir(path), shared == nil)
 	if shared == nil {
 		setDefault(blockOf(root, "audit"), "compress", cty.StringVal("zstd"))
 	}
@@ -113,21 +110,8 @@ func (o *Options) check() error {
 		return errors.New("--seal is for the embedded HSM, in place of --pin-file and --pkcs11-module")
 	case pkcs11 && (o.PKCS11Module == "" || o.PKCS11Token == ""):
 		return errors.New("--pkcs11-module and --pkcs11-token go together")
-	case o.BackupS3 != "" && o.BackupCommand != "", o.NoBackup && o.BackupS3+o.BackupCommand != "":
-		return errors.New("give only one of --backup-s3, --backup-command and --no-backup")
-	case o.BackupS3 != "" && !isURL(o.BackupS3, "s3"):
-		return fmt.Errorf("--backup-s3 is %q; it looks like s3://bucket/prefix/", o.BackupS3)
-	case o.BackupS3Endpoint != "" && o.BackupS3 == "":
-		return errors.New("--backup-s3-endpoint needs --backup-s3")
-	case o.BackupS3Endpoint != "" && !isURL(o.BackupS3Endpoint, "https") && !isURL(o.BackupS3Endpoint, "http"):
-		return fmt.Errorf("--backup-s3-endpoint looks like https://s3.example.internal; an access key belongs in %s", S3Credentials)
 	}
-	return nil
-}
-
-func isURL(text, scheme string) bool {
-	u, err := url.Parse(text)
-	return err == nil && u.Scheme == scheme && u.Host != "" && u.User == nil
+	return o.checkBackup()
 }
 
 // bind returns the host to listen on. A name may resolve to loopback on its own machine, as on Debian.
@@ -216,35 +200,5 @@ func (o *Options) setAPI(root *hclwrite.Body, first bool) {
 		api().SetAttributeValue("console", cty.False)
 	} else if first && o.Address != "" {
 		setDefault(api(), "console", cty.True)
-	}
-}
-
-// setBackup completes the backup block, if the options, the file or the token have one.
-func (o *Options) setBackup(root *hclwrite.Body, dir string) {
-	var command []string
-	switch {
-	case o.BackupCommand != "" && strings.Contains(o.BackupCommand, "/"):
-		command = []string{absolute(o.BackupCommand)}
-	case o.BackupCommand != "":
-		command = []string{o.BackupCommand}
-	case o.BackupS3 != "":
-		// Without the last slash, every file would replace the one before. Without a key in the file,
-		// the AWS CLI is not to fall back on the machine's role.
-		script := `exec aws s3 cp --only-show-errors "$1" ` + clientenv.ShellQuote(strings.TrimSuffix(o.BackupS3, "/")+"/")
-		if o.BackupS3Endpoint != "" {
-			script += " --endpoint-url " + clientenv.ShellQuote(o.BackupS3Endpoint)
-		}
-		command = []string{
-			"env", "AWS_SHARED_CREDENTIALS_FILE=" + filepath.Join(dir, S3Credentials), "AWS_EC2_METADATA_DISABLED=true", "sh", "-c", script, "sh",
-		}
-	case firstOf(root, "backup") == nil:
-		return
-	}
-	backup := blockOf(root, "backup")
-	setDefault(backup, "every", cty.StringVal("6h"))
-	setDefault(backup, "directory", cty.StringVal(filepath.Join(textOf(root, "data_dir"), "snapshots")))
-	if command != nil {
-		setDefault(backup, "continuous", cty.True)
-		backup.SetAttributeValue("command", listOf(command...))
 	}
 }

@@ -33,7 +33,7 @@ var carried = map[string][]string{
 	"listener.sign_in": {"issuer", "client_id", "role", "scope", "token_endpoint"},
 	"route":            {"address", "ca_file", "tls_cert_file", "tls_key_file", "service_name", "service_owner", "accounts"},
 	"audit":            {"fsync", "interval", "segment_size", "segment_age", "keep_days", "keep_size", "compress", "protect_for"},
-	"backup":           {"every", "keep", "continuous", "spool_size"},
+	"backup":           {"every", "keep", "continuous", "spool_size", "retention", "verify_every"},
 	"cluster":          {"election_timeout", "drain_delay", "seeds"},
 	"federation":       {"seeds", "one_endpoint", "identity_max_staleness"},
 	"limits":           {"max_in_flight", "request_timeout", "quota_profile", "account_quota_profiles"},
@@ -44,6 +44,7 @@ var carried = map[string][]string{
 // own lists what every node has for itself, from its file and its flags.
 var own = []string{
 	"data_dir", "admin_socket", "hsm", "audit.dir", "backup.directory", "backup.command", "cluster.address", "cluster.advertise", "cluster.advertise_env",
+	"backup.target", "backup.s3",
 }
 
 const (
@@ -58,7 +59,7 @@ const (
 type Shared struct {
 	// Via is its cluster address.
 	Via string `json:"via"`
-	// Protected says that it has a seal or a PKCS#11 HSM, Ships that it has a backup command.
+	// Protected says that it has a seal or a PKCS#11 HSM, Ships that it ships backups.
 	Protected bool  `json:"protected,omitempty"`
 	Ships     bool  `json:"ships,omitempty"`
 	Settings  block `json:"settings"`
@@ -98,7 +99,7 @@ func AddSettings(token string, cfg *config.File, rehearsal bool) (string, error)
 		Via:       cmp.Or(cfg.Cluster.Advertise, cfg.Cluster.Address),
 		Protected: protected(cfg),
 		Rehearsal: rehearsal,
-		Ships:     cfg.Backup != nil && len(cfg.Backup.Command) > 0,
+		Ships:     cfg.Backup != nil && (len(cfg.Backup.Command) > 0 || cfg.Backup.Target != ""),
 	}
 	if s.Settings, err = readBlock(body); err != nil {
 		return "", err
@@ -247,11 +248,9 @@ func (s *Shared) apply(root *hclwrite.Body, o *Options) error {
 		}
 		return nil
 	}
-	if s.Ships && !o.NoBackup && o.BackupS3+o.BackupCommand == "" {
-		if b := firstOf(root, "backup"); b == nil || b.Body().GetAttribute("command") == nil {
-			return errors.New("the node that made the token ships backups, and a token carries no command: " +
-				"give --backup-s3 or --backup-command as on that node, or --no-backup")
-		}
+	if s.Ships && !o.NoBackup && o.target()+o.BackupCommand == "" && !ships(root) {
+		return errors.New("the node that made the token ships backups, and a token carries no command and no target: " +
+			"give --backup-target or --backup-command as on that node, or --no-backup")
 	}
 	return write(&s.Settings, root)
 }
