@@ -238,7 +238,6 @@ func TestExpensiveWorkTakesTurns(t *testing.T) {
 	loud, key := l.root(owner), *l.key()
 	imported := *l.key(func(in *kms.CreateKeyInput) { in.Origin = "EXTERNAL" })
 	signing := *l.key(func(in *kms.CreateKeyInput) { in.KeySpec, in.KeyUsage = "ECC_NIST_P384", "SIGN_VERIFY" })
-	l.kms(l.root(partner), "ListKeys", "{}")
 	l.hsm.Inject(hsmtest.Fault{Method: "Generate", Hang: true})
 	defer l.hsm.Heal()
 	before, workers := l.hsm.Calls("Generate"), max(1, runtime.GOMAXPROCS(0)-1)
@@ -258,12 +257,14 @@ func TestExpensiveWorkTakesTurns(t *testing.T) {
 	wantBusy("CreateKey", create)
 	wantBusy("GenerateDataKeyPair", `{"KeyId":"`+key+`","KeyPairSpec":"RSA_2048"}`)
 	wantBusy("GetParametersForImport", `{"KeyId":"`+imported+`","WrappingAlgorithm":"RSAES_OAEP_SHA_256","WrappingKeySpec":"RSA_2048"}`)
-	wantBusy("Sign", `{"KeyId":"`+signing+`","Message":"eA==","SigningAlgorithm":"ECDSA_SHA_384"}`)
 	clients.Wait()
+	l.metrics.hold(t, httptest.NewRecorder(), "!expensive_seconds_total")
+	l.kms(loud, "Sign", `{"KeyId":"`+signing+`","Message":"eA==","SigningAlgorithm":"ECDSA_SHA_384"}`)
 	if w, begun := l.kms(loud, "Encrypt", `{"KeyId":"`+key+`","Plaintext":"eA=="}`), l.hsm.Calls("Generate")-before; w.Code != http.StatusOK || begun != workers {
 		t.Errorf("Encrypt = %d beside %d generations, want 200 beside %d", w.Code, begun, workers)
 	}
-	l.metrics.hold(t, httptest.NewRecorder(), "refused_total "+owner+" processor 4", "!expensive_waiting")
+	l.metrics.hold(t, httptest.NewRecorder(), "refused_total "+owner+" processor 3", "!expensive_waiting",
+		"expensive_seconds_total "+owner, "delayed_seconds_total "+owner)
 }
 
 func TestSheddingForMemory(t *testing.T) {

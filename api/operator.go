@@ -121,6 +121,7 @@ func (x *operatorExchange) Authorize(r *pipeline.Request) error {
 func (x *operatorExchange) Perform(_ context.Context, r *pipeline.Request) (any, error) {
 	caller := r.Call.Caller
 	q := x.inner.WithContext(region.WithAsker(x.r.Context(), region.Asker{By: caller.ARN, AccessKeyID: caller.AccessKeyID, RequestID: r.ID}))
+	r.Call.Work.Yield() // the handler waits under a context of its own
 	x.response.Perform(r, x.api.Handler, q)
 	return nil, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/hsm"
+	"github.com/trentkms/trent/internal/base/fair"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/keyspec"
 	"github.com/trentkms/trent/region/shape"
@@ -173,7 +174,7 @@ func generating[T any](ctx context.Context, c *Call, t hsm.KeyType, do func(cont
 	if t.ModulusBits() == 0 {
 		return do(ctx)
 	}
-	made, err := work.Long(ctx, c.Work, do, discard)
+	made, err := work.Long(fair.InHSM(ctx), c.Work, do, discard)
 	if err != nil && ctx.Err() != nil && !errors.Is(err, fault.ServiceUnavailable) {
 		err = fault.Unavailable(err)
 	}

@@ -145,7 +145,7 @@ func (s *Service) ask(ctx context.Context, region string, q *Question) (*Verdict
 		return nil, fault.Internal(err)
 	}
 	places, _ := s.asking.LoadOrStore(region, fair.NewPlaces(maxQuestions))
-	turn, err := places.(*fair.Queue).Wait(ctx, q.Account, false)
+	turn, err := places.(*fair.Queue).Wait(ctx, q.Account)
 	if err != nil {
 		return nil, unreachable(region, err)
 	}

@@ -22,16 +22,21 @@ type Memory interface {
 // Turn is the right to use a processor until Done is called.
 type Turn interface{ Done() }
 
+// seat is a Queue that keeps track of the request's turn by itself, since the request has one from
+// the start and loses it whenever it waits. Wait keeps a turn that the request has.
+type seat interface{ Unseat() }
+
 // NewQueued is New for a request that goes on only in turns of a queue once it has done many steps.
 func NewQueued(ctx context.Context, q Queue) Budget {
 	b := New(ctx)
 	b.queue = q
+	b.seat, _ = q.(seat)
 	return b
 }
 
 // Expensive waits for a turn, unless the request has one. It lasts until Yield.
 func (b *Budget) Expensive() error {
-	if b == nil || b.queue == nil || b.turn != nil {
+	if b == nil || b.queue == nil || b.turn != nil && b.seat == nil {
 		return nil
 	}
 	turn, err := b.queue.Wait(b.ctx, false)
@@ -53,9 +58,13 @@ func (b *Budget) Prepare(steps int) error {
 	return b.Expensive()
 }
 
-// Yield ends the request's turn, if it has one. It is called before the request waits for anything else.
+// Yield ends the request's turn, if it has one. Waiting under the request's context does that too.
 func (b *Budget) Yield() {
-	if b != nil && b.turn != nil {
+	switch {
+	case b == nil:
+	case b.seat != nil:
+		b.seat.Unseat()
+	case b.turn != nil:
 		b.turn.Done()
 		b.turn = nil
 	}

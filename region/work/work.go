@@ -33,6 +33,7 @@ type Budget struct {
 	err   error
 
 	queue    Queue // nil for none
+	seat     seat  // the queue, if it is one
 	turn     Turn  // that the request holds
 	prepared int   // steps
 }

@@ -12,6 +12,12 @@ import (
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
+// flowKey is who asks, and for which kind of seat.
+type flowKey struct {
+	account string
+	kind    Kind
+}
+
 // asker waits for something, and then has it.
 type asker struct {
 	flowKey
@@ -111,73 +117,57 @@ func wantIdle(t *testing.T, q *Queue) {
 	t.Helper()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.running != 0 || q.long != 0 || len(q.flows) != 0 {
-		t.Errorf("in the end %d turns run, %d long ones, in %d flows, want none", q.running, q.long, len(q.flows))
+	if q.running != 0 || len(q.flows) != 0 {
+		t.Errorf("in the end %d turns run, in %d flows, want none", q.running, len(q.flows))
 	}
 }
 
 func TestQueueHistories(t *testing.T) {
 	t.Parallel()
 	testutil.Histories(t, 100, func(t *testing.T, random *rand.Rand) {
-		c, alone := &crowd{T: t, random: random}, random.IntN(4) == 0
-		q := testutil.OneOf(random, NewQueue(1+random.IntN(4), func() bool { return alone }), NewPlaces(1+random.IntN(6)))
-		restEnds := map[flowKey]time.Time{}
+		c, q := &crowd{T: t, random: random}, NewPlaces(1+random.IntN(6))
 		for range 100 {
 			if random.IntN(5) < 2 {
-				key := flowKey{testutil.OneOf(random, "a", "a", "b", "c"), !q.shared && random.IntN(2) == 0}
-				rest := testutil.OneOf(random, 0, 0, time.Second)
+				key := flowKey{account: testutil.OneOf(random, "a", "a", "b", "c")}
 				c.arrive(key, func(ctx context.Context) func() {
-					turn, err := q.Wait(ctx, key.account, key.long)
+					turn, err := q.Wait(ctx, key.account)
 					if err != nil {
 						return nil
 					}
-					return func() {
-						if rest > 0 {
-							restEnds[key] = time.Now().Add(rest)
-						}
-						turn.Rest(rest)
-						turn.Done()
-					}
+					return turn.Done
 				})
 			} else {
 				c.step()
 			}
 			c.settle()
-			c.checkQueue(q, restEnds)
+			c.checkQueue(q)
 		}
 		c.drain()
 		wantIdle(t, q)
 	})
 }
 
-func (c *crowd) checkQueue(q *Queue, restEnds map[flowKey]time.Time) {
+func (c *crowd) checkQueue(q *Queue) {
 	waiting, holding := c.split()
-	own, long := map[flowKey]int{}, 0
+	own, free := map[flowKey]int{}, q.places-len(holding)
 	for _, a := range holding {
 		own[a.flowKey]++
-		if a.long {
-			long++
-		}
 	}
-	q.mu.Lock() // a timer ends a rest
-	running, runningLong := q.running, q.long
-	q.mu.Unlock()
-	if q.Waiting() != len(waiting) || running != len(holding) || runningLong != long {
-		c.Fatalf("the queue counts %d who wait and %d turns, %d long, want %d, %d and %d",
-			q.Waiting(), running, runningLong, len(waiting), len(holding), long)
-	}
-	free, spare := q.workers-len(holding), 1
-	if q.shared {
-		spare = 0
-	}
-	if free < -spare || long > q.workers {
-		c.Fatalf("%d turns run, %d long, want at most %d and %d", len(holding), long, q.workers+spare, q.workers)
+	if q.Waiting() != len(waiting) || q.running != len(holding) || free < 0 {
+		c.Fatalf("the queue counts %d who wait and %d of %d turns, want %d and %d",
+			q.Waiting(), q.running, q.places, len(waiting), len(holding))
 	}
 	for _, a := range waiting {
-		hasShare := q.shared && own[a.flowKey] >= Factor*free
-		if free > 0 && !hasShare && !time.Now().Before(restEnds[a.flowKey]) {
+		if own[a.flowKey] < Factor*free {
 			c.Fatalf("%v waits while %d turns are free, want it to run", a.flowKey, free)
 		}
+	}
+	c.checkOrder()
+}
+
+func (c *crowd) checkOrder() {
+	waiting, _ := c.split()
+	for _, a := range waiting {
 		for _, later := range c.all[slices.Index(c.all, a):] {
 			if later.flowKey == a.flowKey && later.done != nil {
 				c.Fatalf("%v is overtaken by its own later work, want the order of arrival", a.flowKey)
@@ -190,10 +180,10 @@ func (c *crowd) checkQueue(q *Queue, restEnds map[flowKey]time.Time) {
 func TestCancelAtTheGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := NewPlaces(1)
-		first := testutil.Must(q.Wait(t.Context(), "a", false))(t)
+		first := testutil.Must(q.Wait(t.Context(), "a"))(t)
 		ctx, leave := context.WithCancel(t.Context())
 		var err error
-		go func() { _, err = q.Wait(ctx, "b", false) }()
+		go func() { _, err = q.Wait(ctx, "b") }()
 		synctest.Wait()
 		q.mu.Lock()
 		leave()

@@ -18,12 +18,21 @@ func TenantOf(ctx context.Context) string {
 	return tenant
 }
 
+type inHSMKey struct{}
+
+// InHSM says that the long work under a context is the HSM's. Only the embedded one needs a
+// processor of the node for it.
+func InHSM(ctx context.Context) context.Context { return context.WithValue(ctx, inHSMKey{}, true) }
+
+// IsInHSM reports whether InHSM has said so.
+func IsInHSM(ctx context.Context) bool { return ctx.Value(inHSMKey{}) != nil }
+
 // Line lets tenants take turns at a semaphore, however many waiters each has. It is safe for
 // concurrent use.
 type Line struct{ head *Queue }
 
 // NewLine makes a line in which nobody waits.
-func NewLine() Line { return Line{NewQueue(1, never)} }
+func NewLine() Line { return Line{NewPlaces(1)} }
 
 // Take sends to the semaphore places, or returns the error of ctx. Only the head of the line waits
 // at the channel, which would serve all in the order of their arrival.
@@ -33,7 +42,7 @@ func (l Line) Take(ctx context.Context, tenant string, places chan<- struct{}) e
 		return nil
 	default:
 	}
-	turn, err := l.head.Wait(ctx, tenant, false)
+	turn, err := l.head.Wait(ctx, tenant)
 	if err != nil {
 		return err
 	}
@@ -79,7 +88,7 @@ func (l *Log) Enter(ctx context.Context, account string, bytes int) (*Turn, erro
 			return nil, err
 		}
 	}
-	return l.places.Wait(ctx, account, false)
+	return l.places.Wait(ctx, account)
 }
 
 // Waiting is about how many entries wait.
@@ -87,7 +96,7 @@ func (l *Log) Waiting() int { return l.places.Waiting() + l.large.Waiting() }
 
 // pay keeps its turn until the bytes are earned, so accounts that get equal time get equal bytes.
 func (l *Log) pay(ctx context.Context, account string, bytes int) error {
-	turn, err := l.large.head.Wait(ctx, account, false)
+	turn, err := l.large.head.Wait(ctx, account)
 	if err != nil {
 		return err
 	}

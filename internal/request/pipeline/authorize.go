@@ -26,7 +26,7 @@ type authorizer struct {
 
 // authorize decides every target of the call, and then asks the operation's own rule.
 func (r *Request) authorize() error {
-	defer r.decided()
+	defer r.dropPolicies()
 	c := &r.Call
 	for i := range c.Targets {
 		d, err := r.Decide(&c.Targets[i])
@@ -91,7 +91,7 @@ func (r *Request) denied(t *region.Target, action string, d *policy.Decision) er
 
 // AuthorizeEndpoint applies only the endpoint policy: to the call's targets, or without any to a permission.
 func (r *Request) AuthorizeEndpoint(permission string) error {
-	defer r.decided()
+	defer r.dropPolicies()
 	targets := r.Call.Targets
 	if len(targets) == 0 {
 		targets = []region.Target{{Permission: permission, ARN: "*"}}
@@ -180,12 +180,14 @@ func (a *authorizer) keyPolicy(budget *work.Budget, key *fsm.Key) (*policy.Polic
 	return facts.Compile(budget, key.Account, policy.KeyPolicy, key.Policy, key.PolicyPrincipals)
 }
 
-// decided ends a stretch of decisions before the request waits for something: it gives up its turn at the
-// processor, and the compiled policies, which the cache may evict meanwhile.
+// decided ends a stretch of decisions before the request waits for something.
 func (r *Request) decided() {
-	r.work.Yield()
-	r.room.decision = decision{}
+	r.ctx.unseat()
+	r.dropPolicies()
 }
+
+// dropPolicies lets go of the compiled policies, which the cache may evict while the request waits.
+func (r *Request) dropPolicies() { r.room.decision = decision{} }
 
 func (a *authorizer) action(permission string) string {
 	if v, ok := a.actions.Load(permission); ok {

@@ -6,10 +6,11 @@ import "maps"
 // share. It is empty when no request is under way, which the fixtures of all tests check.
 func (p *Pipeline) Held() map[string]int64 {
 	l := p.limits
+	seats, queued := l.load()
 	held := map[string]int64{
 		"slots": p.slots.total.Load(), "waiting": p.waiting.total.Load(),
 		"bodies": l.bodies.Taken(), "responses": l.responses.Taken(), "anonymous": l.anonymous.Taken(),
-		"questions": l.questions.Taken(), "turns": l.turns.Load(), "queue": int64(l.queue.Waiting()),
+		"questions": l.questions.Taken(), "turns": seats, "queue": queued,
 	}
 	for account, own := range *p.slots.accounts.Load() {
 		held["slots of "+account] = own.Load()

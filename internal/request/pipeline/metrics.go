@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"errors"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -74,17 +73,17 @@ func (c fromZero) Collect(to chan<- prometheus.Metric) {
 	c.CounterVec.Collect(to)
 }
 
-// served counts a request whose response has size bytes.
-func (m *Metrics) served(r *Request, size int) {
+// served counts a request whose response has size bytes, and returns where its latency goes.
+func (m *Metrics) served(r *Request, size int) prometheus.Observer {
 	s, usual := m.success[r.Label]
 	if !usual || r.Outcome.Code != success.Code {
 		s = successMetrics{m.requests.WithLabelValues(r.Label, r.Outcome.Code), m.latency.WithLabelValues(r.Label)}
 	}
 	s.count.Inc()
-	s.latency.Observe(time.Since(r.Start).Seconds())
 	steps, _ := r.work.Spent()
 	m.heaviest.saw(r.Label, steps, size)
 	if f, _ := errors.AsType[*fault.Error](r.Outcome.Err); f.WantedDeleted() {
 		m.doomed.WithLabelValues(r.Call.Caller.Account).Inc()
 	}
+	return s.latency
 }

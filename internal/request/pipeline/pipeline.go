@@ -8,6 +8,7 @@
 //   - no response to an authenticated caller leaves before its audit record is written; the record
 //     of a change is written by every node that applies it;
 //   - a tenant gets a fair share of slots, buffers, processors and the audit log, and no more;
+//   - a request has a seat at the processors while it computes, and none while it waits;
 //   - bodies, inputs and outputs are wiped when the request ends;
 //   - a panic while a request is worked on ends only that request.
 //
@@ -22,6 +23,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -82,31 +84,31 @@ func New(cfg Config) *Pipeline {
 
 // Serve takes one request from its first byte to its response. ctx ends when the client leaves.
 func (p *Pipeline) Serve(ctx context.Context, client Client, protocol Protocol) {
+	unseatWhole(ctx)
 	r := p.newRequest(ctx, client, protocol)
 	defer r.release()
-	r.fail(r.run(ctx))
+	r.fail(r.run())
 	r.fail(r.Audit())
 	r.respond()
 }
 
 // run has the steps before the audit record.
-func (r *Request) run(ctx context.Context) (err error) {
+func (r *Request) run() (err error) {
 	defer catch(&err)
 	// The body comes first, so that clients that send slowly hold no slot.
-	if err := r.protocol.Read(r); err != nil {
+	err = r.protocol.Read(r)
+	r.ctx.deadline = time.Now().Add(r.p.cfg.Timeout)
+	if err != nil {
 		return err
 	}
 	// Other requests that have arrived are read first. They then take each step together, and more of
 	// them share a read round and a write of the audit log.
-	r.giveWay()
+	runtime.Gosched()
 	if err := r.arrive(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.p.cfg.Timeout)
-	defer cancel()
-	ctx = r.p.limits.onBehalf(ctx, strangers)
+	ctx := r.p.limits.onBehalf(r.ctx, strangers)
 	r.work = work.NewQueued(ctx, (*turns)(r))
-	defer r.work.Yield() // after a panic
 	if r.op, err = r.protocol.Decode(ctx, r); err != nil {
 		return err
 	}
@@ -133,10 +135,11 @@ func (r *Request) retry(ctx context.Context) error {
 	defer func() { unlock() }()
 	for n := 1; ; n++ {
 		err := r.attempt(ctx)
-		r.decided()
+		r.dropPolicies()
 		if _, met := errors.AsType[*region.RetryError](err); !met {
 			return err
 		}
+		r.ctx.unseat()
 		if n == attempts {
 			return fault.Unavailable(fmt.Errorf("decided %d times, the last time undisturbed: %w", n, err))
 		}
@@ -167,6 +170,9 @@ func (r *Request) attempt(ctx context.Context) (err error) {
 	if err := r.admit(); err != nil {
 		return err
 	}
+	if err := r.sit(); err != nil {
+		return err
+	}
 	ctx = r.p.limits.onBehalf(ctx, r.Tenant)
 	if err := r.throttle(ctx, CallerQuotas); err != nil {
 		return err
@@ -178,6 +184,9 @@ func (r *Request) attempt(ctx context.Context) (err error) {
 		return err
 	}
 	if err := r.throttle(ctx, TargetQuotas); err != nil {
+		return err
+	}
+	if err := r.sit(); err != nil { // again, if it has waited meanwhile
 		return err
 	}
 	r.allowed = true
@@ -204,9 +213,16 @@ func (r *Request) readState(ctx context.Context) error {
 	return nil
 }
 
+// longestRead is well above cluster.Config.ReadTimeout.
+const longestRead = 10 * time.Second
+
 func (r *Request) view(ctx context.Context) (*fsm.State, error) {
 	if r.local != nil {
 		return r.p.cfg.Service.State(), nil
+	}
+	// A read round gives up by itself long before the usual deadline, which then needs no timer.
+	if r.slot == nil && r.p.cfg.Timeout >= longestRead {
+		ctx = r.ctx.parent
 	}
 	return r.p.cfg.Service.View(ctx)
 }
@@ -233,6 +249,9 @@ func (r *Request) fail(err error) {
 func (r *Request) respond() {
 	buf := responseBuffers.get()
 	defer responseBuffers.wipe(buf)
+	if r.Outcome.Err == nil && r.response.bytes > 0 && r.slot != nil {
+		_ = r.work.Expensive() // a large page; it was performed and recorded, so it is sent in any case
+	}
 	if r.Outcome.Err == nil {
 		*buf = slices.Grow(*buf, r.response.bytes) // growing by steps would leave four times as much garbage
 	}
@@ -245,14 +264,28 @@ func (r *Request) respond() {
 	if r.Outcome.Err != nil && len(*buf) <= largeResponse {
 		r.unreserve()
 	}
-	var delay time.Duration
-	if r.local == nil {
-		r.p.cfg.Metrics.served(r, len(*buf)+r.Streamed)
-		r.count()
-		delay = r.pace(len(*buf))
-	}
-	r.logFailure()
-	r.finish()
-	time.Sleep(delay)
+	r.conclude(len(*buf))
 	r.protocol.Send(r, *buf)
+}
+
+// conclude counts a request whose response has size bytes, and gives back all but that response.
+func (r *Request) conclude(size int) {
+	if r.local != nil {
+		r.logFailure()
+		r.finish()
+		return
+	}
+	latency := r.p.cfg.Metrics.served(r, size+r.Streamed)
+	r.count()
+	r.logFailure()
+	tenant, read := r.Tenant, len(r.Body)
+	if r.Call.Caller == nil {
+		tenant = strangers
+	}
+	refused := r.Outcome.Err != nil && (r.slot == nil || r.wasShed)
+	r.finish()
+	if refused {
+		r.queueRefusal(tenant, read)
+	}
+	latency.Observe(time.Since(r.Start).Seconds())
 }

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
-	"time"
 
 	"github.com/trentkms/trent/region/fault"
 )
@@ -93,11 +92,11 @@ func TestQuestionsOfOtherNodes(t *testing.T) {
 		for range maxQuestions {
 			ask("loud")
 		}
-		if got := refused.Load(); got != maxQuestions/5 || !l.alone(time.Now()) {
-			t.Errorf("%d of one account's %d questions are refused, want a fifth, and the account alone", got, maxQuestions)
+		if got := refused.Load(); got != maxQuestions/5 {
+			t.Errorf("%d of one account's %d questions are refused, want a fifth", got, maxQuestions)
 		}
-		if ask("quiet"); refused.Load() != maxQuestions/5 || l.alone(time.Now()) {
-			t.Error("another account's question is refused, or leaves the first account alone")
+		if ask("quiet"); refused.Load() != maxQuestions/5 {
+			t.Error("another account's question is refused")
 		}
 		if err := l.InTurn(t.Context(), "", true, func() error { return ErrBusy }); !errors.Is(err, ErrBusy) {
 			t.Errorf("the node's own work = %v, want it done at once", err)
@@ -107,7 +106,6 @@ func TestQuestionsOfOtherNodes(t *testing.T) {
 		if got := done.Load() + refused.Load(); got != maxQuestions+1 || l.questions.Taken() != 0 {
 			t.Errorf("%d questions have ended and %d hold a place, want all and none", got, l.questions.Taken())
 		}
-		time.Sleep(time.Minute) // for the probes to end
 	})
 }
 

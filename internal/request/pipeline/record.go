@@ -41,6 +41,7 @@ func (r *Request) Audit() (err error) {
 		return nil
 	}
 	*buf = lines[0]
+	r.ctx.unseat()
 	// A client that leaves does not undo what was done.
 	if err := r.p.cfg.Audit.Append(context.Background(), lines...); err != nil {
 		return fault.Unavailable(fmt.Errorf("%w: %w", ErrNoRecord, err))

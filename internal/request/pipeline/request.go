@@ -18,6 +18,7 @@ import (
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/fair"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/policy"
 	"github.com/trentkms/trent/region/work"
@@ -53,7 +54,9 @@ type Request struct {
 	lock       cluster.Gate  // held for the last attempt
 	waits      *atomic.Int64 // counts it among those that wait to be authenticated
 	slot       *atomic.Int64 // nil before the request is admitted
-	waited     time.Duration // for a processor
+	ctx        *requestContext
+	kind       fair.Kind // of its seat
+	wasShed    bool
 	counted    Stage
 	allowed    bool
 	audited    bool
@@ -88,6 +91,7 @@ func (p *Pipeline) newRequest(ctx context.Context, client Client, protocol Proto
 	r := requests.Get().(*Request)
 	r.p, r.protocol, r.Client, r.Start, r.work = p, protocol, client, time.Now(), work.New(ctx)
 	r.local, _ = protocol.(Local)
+	r.ctx = &requestContext{lazyDeadline: lazyDeadline{parent: ctx}, seats: p.limits.seats}
 	r.ID, r.event = newIDs(r.Start)
 	r.ID, r.Label, r.Outcome = cmp.Or(client.RequestID, r.ID), "unknown", success
 	return r
@@ -95,7 +99,7 @@ func (p *Pipeline) newRequest(ctx context.Context, client Client, protocol Proto
 
 // finish gives back all that the request holds but its response, which a client can leave unread for a minute.
 func (r *Request) finish() {
-	r.work.Yield()
+	r.ctx.unseat()
 	r.leave()
 	r.dropBody()
 	if r.op != nil {
@@ -107,6 +111,7 @@ func (r *Request) finish() {
 // release ends the request. Goroutines that outlive it only have a context and rows of the state.
 func (r *Request) release() {
 	r.unreserve() // first, since finish calls the operation, which may panic
+	r.ctx.end()
 	r.finish()
 	*r = Request{}
 	requests.Put(r)

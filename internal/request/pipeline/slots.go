@@ -99,7 +99,6 @@ func (r *Request) admit() error {
 	if r.slot.Load() > slotsWhenShort && r.p.limits.memoryShort() {
 		return r.shed("memory", ErrCrowded)
 	}
-	r.p.limits.saw(r.Tenant, r.Start)
 	return r.admitToAuditLog()
 }
 

@@ -25,6 +25,7 @@ func (n *Node) drain(listeners []*Listener) error {
 		return err
 	}
 	n.endStreams()
+	defer time.AfterFunc(queueGrace, n.limits.EndWaiting).Stop()
 	limit, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	for _, ops := range []bool{false, true} {
@@ -38,6 +39,9 @@ func (n *Node) drain(listeners []*Listener) error {
 	}
 	return nil
 }
+
+// queueGrace is how long requests may still wait for a processor after the listeners have closed.
+const queueGrace = 2 * time.Second
 
 // parting makes every answer of a draining node end its connection, so that clients send their next request to another node.
 func (n *Node) parting(h http.Handler) http.Handler {

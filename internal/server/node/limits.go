@@ -37,10 +37,7 @@ type limits struct {
 
 func newLimits(cfg *config.File, r prometheus.Registerer) *limits {
 	l := &limits{memory: memory.Process(), audit: fair.NewAudit(cfg.Audit.Window)}
-	shared := pipeline.LimitsConfig{
-		Memory: l.memory.Limit, MemoryShort: l.memory.Short, Audit: l.audit,
-		Processors: ownProcessors().count, Machine: ownProcessors().machine(),
-	}
+	shared := pipeline.LimitsConfig{Memory: l.memory.Limit, MemoryShort: l.memory.Short, Audit: l.audit}
 	if cfg.HSM.Kind == "pkcs11" {
 		shared.Sessions = cmp.Or(cfg.HSM.Sessions, defaultSessions)
 	}
