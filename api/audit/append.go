@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+
+	"github.com/trentkms/trent/internal/base/fair"
 )
 
 // maxQueued bounds the bytes that wait for the disk; callers beyond it get ErrBusy.
@@ -73,7 +75,7 @@ func (l *Log) append(ctx context.Context, recs [][]byte, size int) error {
 		l.draining = true
 		l.drainers.Add(1)
 		l.mu.Unlock()
-		return l.lead(recs)
+		return l.lead(ctx, recs)
 	}
 	if l.queue != nil && len(l.queue.buf)+size > maxQueued {
 		l.mu.Unlock()
@@ -95,9 +97,11 @@ func (l *Log) append(ctx context.Context, recs [][]byte, size int) error {
 
 // lead writes the records of a caller that found nobody writing, together with those that come before it has its turn again. The caller
 // has set l.draining.
-func (l *Log) lead(recs [][]byte) (err error) {
+func (l *Log) lead(ctx context.Context, recs [][]byte) (err error) {
 	defer l.drainers.Done()
-	runtime.Gosched() // returns at once if no other goroutine can run
+	if !fair.InHurry(ctx) {
+		runtime.Gosched() // returns at once if no other goroutine can run
+	}
 	l.w.Lock()
 	l.mu.Lock()
 	b := l.queue

@@ -5,28 +5,6 @@ import (
 	"time"
 )
 
-type tenantKey struct{}
-
-// WithTenant says for whom the work under a context is done.
-func WithTenant(ctx context.Context, tenant string) context.Context {
-	return context.WithValue(ctx, tenantKey{}, tenant)
-}
-
-// TenantOf is what WithTenant has said, "" for the node's own work.
-func TenantOf(ctx context.Context) string {
-	tenant, _ := ctx.Value(tenantKey{}).(string)
-	return tenant
-}
-
-type inHSMKey struct{}
-
-// InHSM says that the long work under a context is the HSM's. Only the embedded one needs a
-// processor of the node for it.
-func InHSM(ctx context.Context) context.Context { return context.WithValue(ctx, inHSMKey{}, true) }
-
-// IsInHSM reports whether InHSM has said so.
-func IsInHSM(ctx context.Context) bool { return ctx.Value(inHSMKey{}) != nil }
-
 // Line lets tenants take turns at a semaphore, however many waiters each has. It is safe for
 // concurrent use.
 type Line struct{ head *Queue }

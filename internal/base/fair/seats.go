@@ -34,6 +34,8 @@ const (
 	// A seat that is held for longer than its lease goes to the next in line. The holder goes on, and
 	// pays for the time. So one who waits for something with a seat cannot stop the queue.
 	lightLease, heavyLease = 10 * time.Millisecond, 250 * time.Millisecond
+	// floodPerSeat is how many requests of a tenant, for each seat, are a flood.
+	floodPerSeat = 64
 )
 
 // ErrClosed ends the wait for a seat when the node stops.
@@ -44,6 +46,8 @@ var ErrClosed = errors.New("the node is stopping")
 type Seats struct {
 	// Worked, if set before the first use, is told the time of all work that is not light.
 	Worked func(tenant string, took time.Duration)
+
+	flooded atomic.Bool
 
 	seats int
 	began time.Time // times below count from here, which saves reading the wall clock
@@ -221,6 +225,12 @@ func (q *Seats) InCompany(name string) bool {
 	return q.inCompany(q.tenants[name], time.Since(q.began))
 }
 
+// Flood is the number of requests beyond which a tenant floods the node.
+func (q *Seats) Flood() int { return floodPerSeat * q.seats }
+
+// Flooded reports whether a flood waits in the queue while other tenants have light work.
+func (q *Seats) Flooded() bool { return q.flooded.Load() }
+
 // Close ends all waiting, now and later, with ErrClosed. Only light work still waits its moment.
 func (q *Seats) Close() {
 	q.mu.Lock()
@@ -350,6 +360,9 @@ func (q *Seats) watch() {
 			s = next
 		}
 		q.dispatch(now)
+		q.flooded.Store(slices.ContainsFunc(q.backlog, func(t *tenant) bool {
+			return t.waiting > q.Flood() && q.inCompany(t, now)
+		}))
 		q.watching = false
 		q.watch()
 	})

@@ -242,3 +242,46 @@ func (c *crowd) checkSeats(q *Seats) {
 	}
 	c.checkOrder()
 }
+
+func TestFloodedOnlyBesideOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewSeats(2)
+		want := func(flooded bool, when string) {
+			time.Sleep(companyFor / 2)
+			if got := q.Flooded(); got != flooded {
+				t.Errorf("Flooded %s = %v, want %v", when, got, flooded)
+			}
+		}
+		var all sync.WaitGroup
+		flood := func(n int) { clients(&all, n, time.Second, func() { job(q, "a", Heavy, time.Millisecond) }) }
+		flood(q.Flood() / 2)
+		job(q, "b", Light, 0)
+		want(false, "with a busy account")
+		time.Sleep(companyFor)
+		flood(q.Flood())
+		want(false, "with a flood alone")
+		job(q, "b", Light, 0)
+		want(true, "with a flood and another account")
+		all.Wait()
+		want(false, "afterwards")
+	})
+}
+
+func TestArrivals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := NewArrivals(2)
+		for i := range 6000 {
+			want := min(time.Duration(max(i+1-arrivalBurst, 0))*time.Millisecond, maxArrivalWait)
+			if got := a.Wait("flood"); got != want {
+				t.Fatalf("Wait of connection %d = %v, want %v", i, got, want)
+			}
+		}
+		if got := min(a.Wait("b"), a.Wait("c"), a.Wait("d")); got != 0 { // one can have the flood's hash
+			t.Errorf("Wait of another network = %v, want 0", got)
+		}
+		time.Sleep(maxArrivalWait + time.Millisecond)
+		if got := a.Wait("flood"); got != 0 {
+			t.Errorf("Wait afterwards = %v, want 0", got)
+		}
+	})
+}

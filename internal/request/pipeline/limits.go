@@ -19,7 +19,7 @@ type Limits struct {
 	memoryShort func() bool
 	seats       *fair.Seats
 	generations *fair.Seats // of keys in an HSM with sessions; nil for the embedded HSM
-	flood       int64       // requests in flight, beyond which all of a tenant's are heavy
+	arrivals    *fair.Arrivals
 	audit       *fair.Audit
 	counts      refusalCounts
 	// Bodies are shared by the client's network, since they are read before the caller is known. So are
@@ -63,7 +63,7 @@ func NewLimits(cfg LimitsConfig) *Limits {
 	processors := cmp.Or(cfg.Processors, runtime.GOMAXPROCS(0))
 	l := &Limits{
 		memoryShort: cfg.MemoryShort, audit: cmp.Or(cfg.Audit, fair.NewAudit(0)),
-		seats: fair.NewSeats(processors), flood: int64(floodPerProcessor * processors),
+		seats: fair.NewSeats(processors), arrivals: fair.NewArrivals(processors),
 		bodies:    fair.NewBytes(min(maxBodies, memory/16)),
 		responses: fair.NewBytes(min(maxResponses, memory/16)),
 		anonymous: fair.NewBytes(min(maxResponses, memory/16) / 4),

@@ -102,8 +102,10 @@ func (r *Request) run() (err error) {
 		return err
 	}
 	// Other requests that have arrived are read first. They then take each step together, and more of
-	// them share a read round and a write of the audit log.
-	runtime.Gosched()
+	// them share a read round and a write of the audit log. In a flood they would be the flood's.
+	if !r.p.limits.seats.Flooded() {
+		runtime.Gosched()
+	}
 	if err := r.arrive(); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/internal/base/fair"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )
@@ -42,8 +43,11 @@ func (r *Request) Audit() (err error) {
 	}
 	*buf = lines[0]
 	r.ctx.unseat()
-	// A client that leaves does not undo what was done.
-	if err := r.p.cfg.Audit.Append(context.Background(), lines...); err != nil {
+	ctx := context.Background() // a client that leaves does not undo what was done
+	if r.p.limits.seats.Flooded() {
+		ctx = fair.Hurry(ctx)
+	}
+	if err := r.p.cfg.Audit.Append(ctx, lines...); err != nil {
 		return fault.Unavailable(fmt.Errorf("%w: %w", ErrNoRecord, err))
 	}
 	return nil

@@ -13,9 +13,8 @@ import (
 )
 
 const (
-	// A request is heavy from the start if its body is larger than heavyBody, or if its tenant has
-	// more than floodPerProcessor requests in flight for each processor.
-	heavyBody, floodPerProcessor = 16 << 10, 64
+	// heavyBody is the size beyond which a request is heavy from the start.
+	heavyBody = 16 << 10
 	// What it costs to read and refuse a request, and each byte of its body.
 	refusalCost, byteCost = 100 * time.Microsecond, 10 * time.Nanosecond
 )
@@ -25,7 +24,7 @@ func (r *Request) sit() error {
 	if r.local != nil || r.ctx.seat.Taken() {
 		return nil
 	}
-	flood := r.slot.Load() > r.p.limits.flood
+	flood := r.slot.Load() > int64(r.p.limits.seats.Flood())
 	if flood || len(r.Body) > heavyBody {
 		r.kind = fair.Heavy
 	}
@@ -136,6 +135,15 @@ func (l *Limits) InTurn(ctx context.Context, account string, long bool, do func(
 	}
 	defer t.Done()
 	return do()
+}
+
+// ConnectionWait returns how long a new connection from an address waits before it is served. That
+// is only while a flood is under way.
+func (l *Limits) ConnectionWait(addr string) time.Duration {
+	if !l.seats.Flooded() {
+		return 0
+	}
+	return l.arrivals.Wait((&Client{Addr: addr}).network())
 }
 
 // EndWaiting is for a node that stops. From now on, work that would wait long for a seat gets 503.

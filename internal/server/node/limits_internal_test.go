@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trentkms/trent/api/audit"
@@ -25,6 +26,27 @@ func TestAuditCapacity(t *testing.T) {
 		if got != c.want {
 			t.Errorf("auditCapacity(keep %d, free %d) = %d, want %d", c.keep, c.free, got, c.want)
 		}
+	}
+}
+
+// A connection waits once, and not beyond the node's end.
+func TestSpacedConnection(t *testing.T) {
+	for stopAfter, want := range map[time.Duration]time.Duration{time.Hour: 3 * time.Second, time.Second: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			client, server := net.Pipe()
+			stop, start := make(chan struct{}), time.Now()
+			defer time.AfterFunc(stopAfter, func() { close(stop) }).Stop()
+			go func() {
+				_, _ = io.WriteString(client, "a")
+				_, _ = io.WriteString(client, "b")
+				_ = client.Close()
+			}()
+			l := &spacedListener{wait: func(string) time.Duration { return 3 * time.Second }, stop: stop}
+			got := testutil.Must(io.ReadAll(&spacedConn{Conn: server, of: l}))(t)
+			if string(got) != "ab" || time.Since(start) != want {
+				t.Errorf("ReadAll = %q after %v, want ab after %v", got, time.Since(start), want)
+			}
+		})
 	}
 }
 

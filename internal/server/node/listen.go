@@ -88,6 +88,9 @@ func (n *Node) OpenAddress(l config.Listener, h http.Handler) (*Listener, error)
 	if err != nil {
 		return nil, err
 	}
+	if !opened.ops {
+		opened.Listener = &spacedListener{opened.Listener, n.limits.ConnectionWait, n.serving.Done()}
+	}
 	n.addresses.Store(l.Name, &openAddress{l, ln.Addr()})
 	n.listening.Store(l.Name, shared)
 	if opened.certs != nil {
