@@ -166,7 +166,8 @@ func (q *Seats) enter(s *Seat, name string, kind Kind, now time.Duration) <-chan
 	}
 	// Work that has begun holds memory and perhaps the lock of a key, so it is finished first.
 	l.waiting.add(s, s.begun)
-	if t.waiting++; t.waiting == 1 {
+	t.waiting++
+	if t.waiting == 1 {
 		q.backlog = append(q.backlog, t)
 	}
 	s.ready = nil
@@ -316,7 +317,8 @@ func (q *Seats) before(a, b *Seat) bool {
 func (q *Seats) dequeue(s *Seat) {
 	s.in.remove(s)
 	t := s.tenant
-	if t.waiting--; t.waiting == 0 {
+	t.waiting--
+	if t.waiting == 0 {
 		at := slices.Index(q.backlog, t)
 		q.backlog = slices.Delete(q.backlog, at, at+1)
 	}

@@ -95,7 +95,8 @@ func TestQuestionsOfOtherNodes(t *testing.T) {
 		if got := refused.Load(); got != maxQuestions/5 {
 			t.Errorf("%d of one account's %d questions are refused, want a fifth", got, maxQuestions)
 		}
-		if ask("quiet"); refused.Load() != maxQuestions/5 {
+		ask("quiet")
+		if refused.Load() != maxQuestions/5 {
 			t.Error("another account's question is refused")
 		}
 		if err := l.InTurn(t.Context(), "", true, func() error { return ErrBusy }); !errors.Is(err, ErrBusy) {

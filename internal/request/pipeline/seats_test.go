@@ -17,8 +17,8 @@ import (
 	"github.com/trentkms/trent/region/work"
 )
 
-// plain is a small request of an account, or of a stranger if that is "". It is also its own cluster
-// and audit log.
+// plain is a small request of an account, or of a stranger if that is "". It is also its own
+// cluster and audit log.
 type plain struct {
 	region.Cluster
 	account string
