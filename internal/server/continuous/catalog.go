@@ -1,6 +1,7 @@
 package continuous
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -18,7 +19,7 @@ import (
 	"github.com/trentkms/trent/internal/server/target"
 )
 
-// parallelReads is how many headers are read at a time.
+// parallelReads is how many files are read at a time.
 const parallelReads = 16
 
 // Catalog is what a target holds, by names and headers. Nothing in it is authenticated. It is not
@@ -29,6 +30,8 @@ type Catalog struct {
 	Clusters []*Cluster
 	// Strays have the suffix of a snapshot or segment, and no header tells their cluster.
 	Strays []*File
+
+	ahead readAhead
 }
 
 // Cluster has the files of one cluster, in the order of their indexes.
@@ -161,7 +164,7 @@ func (c *Catalog) ReadHeaders(ctx context.Context, files []*File) error {
 			continue
 		}
 		group.Go(func() error {
-			err := c.Read(ctx, f, func(from io.Reader) (err error) {
+			err := c.fetch(ctx, f, func(from io.Reader) (err error) {
 				f.Header, err = headerOf(from, f.IsSegment())
 				return err
 			})
@@ -181,6 +184,13 @@ var ErrTarget = errors.New("the backup target cannot be read")
 // Read lets use read a file. If the target fails meanwhile, that is the error, whatever use makes
 // of it.
 func (c *Catalog) Read(ctx context.Context, f *File, use func(io.Reader) error) error {
+	if body, ok := c.ahead.take(ctx, c, f); ok {
+		return use(bytes.NewReader(body))
+	}
+	return c.fetch(ctx, f, use)
+}
+
+func (c *Catalog) fetch(ctx context.Context, f *File, use func(io.Reader) error) error {
 	body, err := c.Target.Get(ctx, f.Name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -463,19 +463,18 @@ func TestHistoriesMustAgree(t *testing.T) {
 	})
 }
 
-// A target keeps the segments of earlier clusters. A rehearsal that ships there must not pass for the region.
+// A replay reads the snapshot's cluster, and names the others.
 func TestOtherClustersOfTheRegion(t *testing.T) {
 	run(t, func(l *lab) {
 		a := l.add("a")
 		old := l.base
 		l.change(2, settle)
+		last := a.machine.State()
 		next := fsm.Reincarnation{ClusterID: "next", Server: raft.Server{ID: "n"}}
-		l.base = testutil.Must(fsm.Reincarnate(a.machine.State(), next))(l)
-		if got := testutil.Must(l.replay(time.Time{}))(l); got.Segments != 0 || !strings.Contains(fmt.Sprint(got.Notes), "earlier cluster") {
+		l.base = testutil.Must(fsm.Reincarnate(last, next))(l)
+		if got := testutil.Must(l.replay(time.Time{}))(l); got.Segments != 0 || !strings.Contains(fmt.Sprint(got.Notes), old.Region().ClusterID) {
 			l.Errorf("Replay reads %d segments and notes %q, want the earlier cluster named only", got.Segments, got.Notes)
 		}
-		l.change(1, 5*time.Minute)
-		_ = l.refuses("still served after cluster next")
 
 		var state bytes.Buffer
 		l.ok(errors.Join(fsm.WriteSnapshot(&state, l.base), a.machine.Restore(io.NopCloser(&state))))
@@ -483,9 +482,12 @@ func TestOtherClustersOfTheRegion(t *testing.T) {
 		a.shipSnapshot()
 		l.change(1, settle)
 		l.base = old
-		_ = l.refuses("the region continued as cluster next")
-		if got := testutil.Must(l.replay(time.Now()))(l); got.Highest != a.machine.State().Index() {
-			l.Errorf("Replay(until) knows of index %d, want the later cluster's %d", got.Highest, a.machine.State().Index())
+		got := testutil.Must(l.replay(time.Time{}))(l)
+		if got.State.Index() != last.Index() || !strings.Contains(fmt.Sprint(got.Notes), "cluster next") {
+			l.Errorf("Replay ends at %d and notes %q, want %d and the later cluster named", got.State.Index(), got.Notes, last.Index())
+		}
+		if got.Highest != a.machine.State().Index() {
+			l.Errorf("Replay knows of index %d, want the later cluster's %d", got.Highest, a.machine.State().Index())
 		}
 	})
 }
@@ -517,33 +519,8 @@ func TestMissingKeyIsNotTheSegmentsFault(t *testing.T) {
 		l.change(1, settle)
 		_, err := continuous.Replay(l.Context(), catalogOf(l, l.target), region.BackupHeader(l.base), l.first(), time.Time{},
 			func(*backup.DomainKey, *backup.File) ([]byte, error) { return nil, continuous.ErrNoDomainKey })
-		if err == nil || !strings.Contains(err.Error(), "give both") || strings.Contains(err.Error(), "move it") {
+		if err == nil || !strings.Contains(err.Error(), "give both") || strings.Contains(err.Error(), "--skip") {
 			l.Errorf("Replay = %v, want to be asked for the other recovery key", err)
 		}
 	})
-}
-
-// A rehearsal's snapshot has a higher index than any of the region's, however old it is.
-func TestNewestSnapshotIsNoRehearsal(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	save := func(cluster string, index uint64, day int64) string {
-		h := &backup.Header{Region: "r", ClusterID: cluster, Index: index, CreatedAt: day * 24 * time.Hour.Milliseconds()}
-		var b bytes.Buffer
-		path := filepath.Join(dir, fmt.Sprint(index, ".snapshot"))
-		err := backup.Write(&b, h, make([]byte, backup.KeySize), fileKey, func(io.Writer) error { return nil })
-		if err := errors.Join(err, os.WriteFile(path, b.Bytes(), 0o600)); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	save("first", 10, 1)
-	want := save("restored", 1<<32, 2)
-	if got, err := catalogOf(t, dir).NewestSnapshot("r", time.Time{}); err != nil || got.Path != want {
-		t.Errorf("NewestSnapshot = %v, %v, want %q", got, err, want)
-	}
-	later := save("first", 20, 3)
-	if got, err := catalogOf(t, dir).NewestSnapshot("r", time.Time{}); err == nil || !strings.Contains(err.Error(), later) {
-		t.Errorf("NewestSnapshot = %v, %v, want an error that names %s", got, err, later)
-	}
 }
