@@ -19,13 +19,15 @@ import (
 	"github.com/trentkms/trent/internal/server/setup"
 )
 
-// configFlags are the flags with which init and join write the node's configuration.
+// configFlags are the flags with which init, join and a restore write the node's configuration.
 type configFlags struct {
 	path    string
 	options nodeconfig.Options
+	// isolated makes load leave the backup target untested, and unsaved the file unwritten.
+	isolated, unsaved bool
 }
 
-// add adds the flags that describe the machine, which both commands have.
+// add adds the flags that describe the machine, which all three commands have.
 func (c *configFlags) add(cmd *cobra.Command) {
 	f, o := cmd.Flags(), &c.options
 	f.SortFlags = false
@@ -49,6 +51,17 @@ func (c *configFlags) add(cmd *cobra.Command) {
 
 // s3 returns the flags that say how a bucket is reached.
 func (c *configFlags) s3() *targetFlags { return (*targetFlags)(&c.options.S3) }
+
+// addOfFirstNode also adds the flags that a joining node gets from its token.
+func (c *configFlags) addOfFirstNode(cmd *cobra.Command) {
+	c.add(cmd)
+	f, o := cmd.Flags(), &c.options
+	f.StringVar(&o.Region, "region", "", "the region's permanent name (default: the configuration's, or eu-central-1)")
+	f.StringVar(&o.Account, "account", "", "the first account's 12 digits (default: the configuration's, or 111122223333)")
+	f.StringSliceVar(&o.TLSNames, "tls-name", nil, "a further name for the API's certificate, such as the load balancer's; repeatable")
+	f.StringSliceVar(&o.TrustedProxies, "trusted-proxy", nil, "address or network of a load balancer that sends the PROXY protocol; repeatable")
+	f.BoolVar(&o.NoConsole, "no-console", false, "do not serve the console")
+}
 
 // given reports whether a flag asks for a change of the configuration.
 func (c *configFlags) given() bool { return !reflect.ValueOf(c.options).IsZero() }
@@ -109,11 +122,14 @@ func (c *configFlags) load(cmd *cobra.Command, shared *nodeconfig.Shared) (*conf
 		return nil, inUse
 	}
 	tested := cfg
-	if shared != nil && shared.Rehearsal {
+	if c.isolated || shared != nil && shared.Rehearsal {
 		tested = node.Isolated(cfg)
 	}
 	if err := setup.AsOwner(cfg, func() error { return refuse(cmd, problems(cmd.Context(), tested)) }); err != nil {
 		return nil, err
+	}
+	if c.unsaved {
+		return cfg, nil
 	}
 	if err := setup.SaveConfig(cfg); err != nil {
 		return nil, err

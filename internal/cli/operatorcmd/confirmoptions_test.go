@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -112,7 +113,13 @@ func TestRestoreConfirmationCoversOptions(t *testing.T) {
 		t.Skip("opens tokens again and again, which takes long under the race detector")
 	}
 	r, results := newLostRegion(t), map[string]string{}
-	options := append(flagsOf(snapshotRestoreCommand()), "FILE")
+	// Like --config, the flags that write the configuration say only where the state goes.
+	var configuration configFlags
+	machine := &cobra.Command{}
+	configuration.addOfFirstNode(machine)
+	options := slices.DeleteFunc(append(flagsOf(snapshotRestoreCommand()), "FILE"), func(name string) bool {
+		return name != "--config" && slices.Contains(flagsOf(machine), name)
+	})
 	inputtest.Matters(t, "testdata/restore-options.txt", options, func(trial inputtest.Trial) string {
 		confirmed := trial.Text
 		if trial.With {

@@ -63,13 +63,8 @@ func initCommand() *cobra.Command {
 			return create(func(r setup.Region) error { return printInit(cmd.OutOrStdout(), form, r) })
 		},
 	}
-	c.add(cmd)
-	f, o := cmd.Flags(), &c.options
-	f.StringVar(&o.Region, "region", "", "the region's permanent name (default: the configuration's, or eu-central-1)")
-	f.StringVar(&o.Account, "account", "", "the first account's 12 digits (default: the configuration's, or 111122223333)")
-	f.StringSliceVar(&o.TLSNames, "tls-name", nil, "a further name for the API's certificate, such as the load balancer's; repeatable")
-	f.StringSliceVar(&o.TrustedProxies, "trusted-proxy", nil, "address or network of a load balancer that sends the PROXY protocol; repeatable")
-	f.BoolVar(&o.NoConsole, "no-console", false, "do not serve the console")
+	c.addOfFirstNode(cmd)
+	f := cmd.Flags()
 	f.StringVar(&recoveryKey, "recovery-key", "", "register this recovery key: the FILE.pub of 'trent operator recovery-key generate', or the directory of a ceremony")
 	f.BoolVar(&ifNew, "if-new", false, "do nothing if the data directory already contains a node")
 	f.StringVar(&credentials, "credentials-file", "", "write the result to this file as JSON, readable by its owner only, instead of printing it")

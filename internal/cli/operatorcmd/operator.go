@@ -24,7 +24,7 @@ import (
 // Command returns trent operator.
 func Command() *cobra.Command {
 	cmd := cli.Group("operator", "Set up and manage nodes and regions", initCommand(), accountCommand(), joinCommand(), joinTokenCommand(), envCommand(), checkCommand(), membersCommand(), nodesCommand(), removeCommand(), stepDownCommand(),
-		setBackTimeCommand(), statusCommand(), snapshotCommand(), hsmCommand(), sealCommand(), quotasCommand(), guardrailCommand(), rotateCommand(), recoveryKeyCommand(), operatorsCommand(), confirmationsCommand(), xksCommand(), recoverCommand(), debugCommand(),
+		setBackTimeCommand(), statusCommand(), snapshotCommand(), backupCommand(), hsmCommand(), sealCommand(), quotasCommand(), guardrailCommand(), rotateCommand(), recoveryKeyCommand(), operatorsCommand(), confirmationsCommand(), xksCommand(), recoverCommand(), debugCommand(),
 		regionCommand(), podCommand(), resetKeyPolicyCommand(),
 		approveCertificateCommand())
 	cmd.Example = "  trent operator status\n  trent operator members\n  trent operator snapshot save region.snapshot"

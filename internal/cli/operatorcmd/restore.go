@@ -14,45 +14,42 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/cmd/trent/exit"
 	"github.com/trentkms/trent/hsm/recovery"
 	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/server/node"
 	"github.com/trentkms/trent/internal/server/restore"
-	"github.com/trentkms/trent/internal/server/setup"
 )
 
 func snapshotRestoreCommand() *cobra.Command {
 	var (
 		r                          restore.Options
-		path, until                string
+		c                          configFlags
+		until                      string
 		recoveryFiles, passphrases []string
 		rehearsal                  bool
 		custodians                 shareFlags
 		form                       cli.Format
 	)
 	cmd := &cobra.Command{
-		Use: "restore FILE|DIRECTORY", Short: "Restore a snapshot into a new cluster on this node", Args: cli.Arguments(cobra.ExactArgs(1)),
-		Long: "Restore a snapshot into a new cluster on this node. Stop all old nodes first, including this one,\n" +
+		Use: "restore TARGET|FILE", Short: "Restore a backup into a new cluster on this node", Args: cli.Arguments(cobra.ExactArgs(1)),
+		Long: "Restore a backup into a new cluster on this node. Stop all old nodes first, including this one,\n" +
 			"and never start the others again: join their machines as new nodes.\n\n" +
-			"A DIRECTORY is a copy of the continuous backup target. Its segments are replayed onto its newest\n" +
-			"snapshot.\n\n" +
+			"A TARGET is s3://BUCKET/PREFIX or a directory. Its segments are replayed onto its newest snapshot.\n" +
+			"A FILE is a snapshot.\n\n" +
+			"On a new machine, give the flags of 'trent operator init': they write the configuration. The region's\n" +
+			"name and account come from the backup, and the node backs up to TARGET again.\n\n" +
 			"The HSM must hold the domain key, or import it with a recovery key. Pass each node's audit log with\n" +
 			"--audit-log: keys and key material deleted since the snapshot then stay deleted, and later\n" +
 			"revocations and changes are listed for you to reapply. Without complete audit logs you need\n" +
 			"--accept-restoring-deleted-keys.\n\n" +
 			"The old state is untouched until the new one is complete, and --replace keeps a copy of it.",
-		Example: "  trent operator snapshot restore region.snapshot --audit-log /backup/n1/audit\n" +
-			"  trent operator snapshot restore /backup/target --recovery-key recovery.key --passphrase-file passphrase --dry-run\n" +
+		Example: "  trent operator snapshot restore s3://example-backup/eu-central-1/ --address 10.0.0.1 --seal tpm \\\n" +
+			"    --recovery-key recovery.key --passphrase-file passphrase --dry-run\n" +
+			"  trent operator snapshot restore region.snapshot --audit-log /backup/n1/audit\n" +
 			"  trent operator snapshot restore /backup/target --until 2026-03-01T14:05:00Z --audit-log /var/lib/trent/audit --replace",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			cfg, err := config.Load(path)
-			if err != nil {
-				return exit.Usage(err)
-			}
-			defer setup.KeepOwner(cfg, node.NewLogger(cfg.Log))()
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if err := cli.ProtectProcess(); err != nil {
 				return err
 			}
@@ -66,13 +63,17 @@ func snapshotRestoreCommand() *cobra.Command {
 				}
 			}
 			r.RecoveryKeys = func() ([]*recovery.Key, error) { return custodians.keysAnd(cmd, recoveryFiles, passphrases) }
-			progress := cli.NewProgress(cmd)
-			r.Progress = func(step string) { progress.Show("%s", step) }
-			report, err := r.Run(cmd.Context(), cfg)
-			progress.Clear()
+			cfg, err := c.loadForRestore(cmd, &r)
+			if err != nil {
+				return err
+			}
+			report, err := c.restore(cmd, &r, cfg)
 			switch {
 			case err == nil:
-				return printRestore(cmd.OutOrStdout(), form, report)
+				if form != cli.FormatJSON && r.FromTarget() && !r.DryRun && !r.Rehearses() && !ships(cfg) {
+					_ = terminal.Say(cmd.ErrOrStderr(), "WARNING: this node ships no backups. Set target in the backup block of %s.\n", cfg.Path)
+				}
+				return errors.Join(printRestore(cmd.OutOrStdout(), form, report), c.correctAccount(cfg, report))
 			case report != nil:
 				return errors.Join(printRestore(cmd.ErrOrStderr(), form, report), err)
 			}
@@ -80,7 +81,9 @@ func snapshotRestoreCommand() *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&path, "config", "", config.Usage)
+	flags.StringVar(&r.Cluster, "cluster", "", "ID of the cluster to restore, if the target has several")
+	flags.StringVar(&r.Snapshot, "snapshot", "", "name of the target's snapshot to begin with (default: the newest)")
+	flags.StringArrayVar(&r.Skip, "skip", nil, "name of a file in the target not to read; * matches any text (repeatable)")
 	flags.StringArrayVar(&r.AuditLogs, "audit-log", nil, "directory with a node's audit log since the snapshot (repeatable)")
 	flags.BoolVar(&r.AcceptRevival, "accept-restoring-deleted-keys", false, "restore even if deleted keys and revoked permissions may come back; recorded in the audit log")
 	flags.StringVar(&r.Confirmation, "confirmation", "", "code from a second operator's 'trent operator confirmations restore DIGEST'")
@@ -88,7 +91,7 @@ func snapshotRestoreCommand() *cobra.Command {
 	flags.BoolVar(&r.Replace, "replace", false, "replace the state in the data directory")
 	flags.BoolVar(&rehearsal, "rehearsal", false, "restore a copy that never writes backups and never contacts the old nodes or other regions")
 	flags.BoolVar(&r.DryRun, "dry-run", false, "check everything and show what would happen, without changing anything")
-	flags.StringVar(&r.Segments, "segments", "", "directory with continuous backup segments to replay onto the snapshot")
+	flags.StringVar(&r.Segments, "segments", "", "target with the segments to replay onto FILE")
 	flags.StringVar(&until, "until", "", "replay only the changes before this time (RFC 3339); later ones are listed")
 	flags.StringArrayVar(&r.DeletedKeys, "restore-deleted-key", nil, "ID or ARN of a key to restore even though it was deleted since (repeatable)")
 	flags.StringArrayVar(&recoveryFiles, "recovery-key", nil, "recovery key to import the domain key with (repeatable)")
@@ -97,6 +100,10 @@ func snapshotRestoreCommand() *cobra.Command {
 	cli.RenamedFlag(cmd, "accept-revival", "accept-restoring-deleted-keys")
 	newCAFlag(cmd, &r.NewCA)
 	custodians.add(cmd)
+	c.addOfFirstNode(cmd)
+	flags.Lookup("region").Usage = "the region's name (default: the backup's)"
+	flags.Lookup("account").Usage = "the first account's 12 digits (default: the backup's)"
+	flags.BoolVar(&c.options.NoBackup, "no-backup", false, "do not configure the node to back up to TARGET")
 	cli.FormatFlag(cmd, &form)
 	return cmd
 }
@@ -144,7 +151,8 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 		report.Snapshot.RegionTime.Format(time.RFC3339), report.Snapshot.Index,
 		cli.Count(report.Snapshot.Accounts, "account"), cli.Count(report.Snapshot.Keys, "key"), cli.Count(report.Snapshot.Grants, "grant"))
 	if p := report.Replay; p != nil {
-		terminal.Say(&b, "from %s; %s cover the time until %s\n", p.SnapshotFile, cli.Count(p.Segments, "segment"), p.Covered.Format(time.RFC3339))
+		terminal.Say(&b, "from %s, of cluster %s; %s cover the time until %s\n", p.SnapshotFile, report.Snapshot.ClusterID,
+			cli.Count(p.Segments, "segment"), p.Covered.Format(time.RFC3339))
 		for _, note := range p.Notes {
 			terminal.Say(&b, "NOTE: %s\n", note)
 		}

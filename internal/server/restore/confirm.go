@@ -27,7 +27,7 @@ func (r *Options) confirmed(report *Report) string {
 	}
 	terms := slices.Concat(report.Returned, report.NotRevived)
 	switches := map[string]bool{"complete": report.Complete, "new CA": r.NewCA, "unusable keys": r.AcceptUnusable}
-	switches["rehearsal"] = r.rehearses()
+	switches["rehearsal"] = r.Rehearses()
 	for term, holds := range switches {
 		if holds {
 			terms = append(terms, term)

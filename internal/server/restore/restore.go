@@ -6,10 +6,10 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,9 +31,15 @@ import (
 
 // Options are the options of a restore. The flags of 'trent operator snapshot restore' explain them.
 type Options struct {
-	// File is a snapshot, or a copy of the backup target: then its newest snapshot and its segments are used.
-	File        string
-	Segments    string    // directory with segments to replay onto File
+	// File is a snapshot, or a backup target: then its newest snapshot and its segments are used.
+	File string
+	// Open opens a target; nil if all are directories.
+	Open func(location string) (target.Target, error)
+	// Cluster and Snapshot choose in a target, and Skip has patterns of files that are not read.
+	Cluster, Snapshot string
+	Skip              []string
+
+	Segments    string    // target with segments to replay onto File
 	Until       time.Time // zero: no limit
 	DeletedKeys []string  // ids or ARNs of keys that return although they were deleted since
 	AuditLogs   []string  // directories, each of one node
@@ -47,6 +53,8 @@ type Options struct {
 	Rehearsal *bool
 
 	AcceptRevival, AcceptUnusable, Replace, DryRun, NewCA bool
+
+	source *source
 }
 
 // Report says what a restore undoes and keeps.
@@ -56,6 +64,8 @@ type Report struct {
 	Replay *Replay `json:"replay,omitempty"`
 	// Returned are keys that were deleted since and return, because they were named.
 	Returned []string `json:"returned,omitempty"`
+	// Account is the one that the region was created with.
+	Account string `json:"account,omitempty"`
 	// ClusterID is the new cluster's; empty in a dry run.
 	ClusterID string `json:"clusterId,omitempty"`
 	NodeID    string `json:"nodeId,omitempty"`
@@ -112,22 +122,14 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	if exists && !r.Replace {
 		return nil, exit.Held(fmt.Errorf("%s already holds a node; --replace restores the snapshot there and keeps a copy of the old state", cfg.DataDir))
 	}
-	if exists && r.rehearses() && !r.DryRun && !node.Rehearses(cfg) {
+	if exists && r.Rehearses() && !r.DryRun && !node.Rehearses(cfg) {
 		return nil, exit.Held(fmt.Errorf("%s holds a node that is no rehearsal: rehearse on another machine", cfg.DataDir))
 	}
 	keys, err := r.RecoveryKeys()
 	if err != nil {
 		return nil, err
 	}
-	named := r.File
-	if err := r.choose(ctx, cfg); err != nil {
-		return nil, err
-	}
-	r.step("Checking the snapshot")
-	if _, err := CheckDigest(r.File); err != nil { // before anything in it is believed
-		if r.File != named {
-			err = fmt.Errorf("snapshot %s: %w. Fetch it again, or move it out of the directory to begin with an older one", r.File, err)
-		}
+	if _, err := r.Find(ctx, cfg.Region); err != nil {
 		return nil, err
 	}
 	report, from, err := r.read(ctx, cfg, keys)
@@ -157,7 +159,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 		{Name: "snapshotIndex", Value: fmt.Sprint(report.Snapshot.Index)}, {Name: "snapshotTime", Value: report.Snapshot.RegionTime.Format(time.RFC3339)},
 		{Name: "snapshotDigest", Value: report.Snapshot.Digest}, {Name: "oldCluster", Value: report.Snapshot.ClusterID},
 		{Name: "acceptRevival", Value: fmt.Sprint(r.AcceptRevival)}, {Name: "notRevived", Value: fmt.Sprint(len(report.NotRevived))},
-		{Name: "newCA", Value: fmt.Sprint(r.NewCA)}, {Name: "rehearsal", Value: fmt.Sprint(r.rehearses())},
+		{Name: "newCA", Value: fmt.Sprint(r.NewCA)}, {Name: "rehearsal", Value: fmt.Sprint(r.Rehearses())},
 	}}
 	if p := report.Replay; p != nil {
 		ev.Details = append(ev.Details, region.Note{Name: "replayedIndex", Value: fmt.Sprint(p.Index)},
@@ -170,7 +172,7 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 		ev.Details = append(ev.Details, region.Note{Name: "deletedKeysRestored", Value: strings.Join(report.Returned, ",")})
 	}
 	b := &node.Birth{Config: cfg, Log: node.NewLoggerFrom("warn", cfg.Log), State: from.State, Rein: *rein, Event: ev}
-	b.Rehearsal = r.rehearses()
+	b.Rehearsal = r.Rehearses()
 	if waits {
 		b.Confirmed = func(ctx context.Context, s *region.Service) (string, error) {
 			if id, _, _ := strings.Cut(strings.TrimSpace(r.Confirmation), ":"); from.State.OperatorKey(id) != nil && from.Latest.OperatorKey(id) == nil {
@@ -187,32 +189,13 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	return report, nil
 }
 
-func (r *Options) rehearses() bool { return r.Rehearsal != nil && *r.Rehearsal }
+// Rehearses reports whether the new cluster is a rehearsal.
+func (r *Options) Rehearses() bool { return r.Rehearsal != nil && *r.Rehearsal }
 
 func (r *Options) step(name string) {
 	if r.Progress != nil {
 		r.Progress(name)
 	}
-}
-
-// choose picks the snapshot if File is a directory.
-func (r *Options) choose(ctx context.Context, cfg *config.File) error {
-	if info, statErr := os.Stat(r.File); statErr == nil && info.IsDir() {
-		r.Segments = cmp.Or(r.Segments, r.File)
-		catalog, err := continuous.ReadCatalog(ctx, target.Directory(r.File))
-		if err != nil {
-			return err
-		}
-		newest, err := catalog.NewestSnapshot(cfg.Region, r.Until)
-		if err != nil {
-			return err
-		}
-		r.File = newest.Path
-	}
-	if r.Segments == "" && !r.Until.IsZero() {
-		return exit.Usage(errors.New("--until needs the segments of continuous backup: name their directory instead of the snapshot, or with --segments"))
-	}
-	return nil
 }
 
 // read opens the snapshot and replays the segments. It brings the domain key into the HSM unless nothing is to be changed.
@@ -243,7 +226,7 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 	}
 	open := func(d *backup.DomainKey, f *backup.File) ([]byte, error) { return o.open(ctx, d, f) }
 	r.step("Decrypting the snapshot")
-	h, st, err := node.ReadSnapshot(r.File, func(f *backup.File) ([]byte, error) {
+	openSnapshot := func(f *backup.File) ([]byte, error) {
 		h := &f.Header
 		if h.Region != cfg.Region || h.Partition != cfg.Partition {
 			return nil, exit.Usage(fmt.Errorf("the snapshot is from region %s of partition %s, but the configuration says %s of %s: keys would have other ARNs",
@@ -258,19 +241,23 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 			return nil, fmt.Errorf("%w: it does not name the domain key version that it is sealed under", backup.ErrFile)
 		}
 		return open(&h.DomainKeys[i], f)
+	}
+	var (
+		h  *backup.Header
+		st *fsm.State
+	)
+	err = r.readSnapshot(ctx, func(from io.Reader) (err error) {
+		h, st, err = continuous.ReadSnapshot(from, r.snapshotPath(), openSnapshot)
+		return err
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	report := &Report{Snapshot: headerReport(h), NotRevived: []string{}, HSMError: untried, Rehearsal: r.rehearses()}
+	report := &Report{Snapshot: headerReport(h), NotRevived: []string{}, HSMError: untried, Rehearsal: r.Rehearses()}
 	report.Snapshot.count(st)
 	from = &continuous.Replayed{State: st, Latest: st, DomainKeys: h.DomainKeys}
-	if r.Segments != "" {
+	if catalog := r.source.catalog; catalog != nil {
 		r.step("Replaying the continuous backup")
-		catalog, err := continuous.ReadCatalog(ctx, target.Directory(r.Segments))
-		if err != nil {
-			return nil, nil, err
-		}
 		from, err = continuous.Replay(ctx, catalog, h, st, r.Until, open)
 		if err != nil {
 			return nil, nil, err
@@ -278,7 +265,8 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 		var restored Snapshot
 		restored.count(from.State)
 		report.Replay = &Replay{
-			SnapshotFile: r.File, Segments: from.Segments, Entries: from.Entries, Covered: from.Covered.UTC(), Notes: from.Notes,
+			SnapshotFile: r.snapshotPath(), Segments: from.Segments, Entries: from.Entries, Covered: from.Covered.UTC(),
+			Notes: slices.Concat(r.source.skipped, from.Notes),
 			Index: from.State.Index(), RegionTime: region.Millis(from.State.Now()).UTC(), Keys: restored.Keys, Digest: restored.Digest,
 		}
 	}
@@ -297,6 +285,11 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 // judge decides what does not come back, and completes the report.
 func (r *Options) judge(ctx context.Context, report *Report, from *continuous.Replayed) (*fsm.Reincarnation, error) {
 	st := from.State
+	for a := range st.Accounts("") {
+		if a.CreatedAt == st.Region().CreatedAt && report.Account == "" {
+			report.Account = a.ID
+		}
+	}
 	t, err := readHistory(ctx, r.AuditLogs, from.Latest.Index(), from.Later...)
 	if err != nil {
 		return nil, fmt.Errorf("audit log: %w", err)

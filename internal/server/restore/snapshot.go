@@ -2,6 +2,7 @@ package restore
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -94,6 +95,10 @@ func CheckDigest(path string) (*Snapshot, error) {
 		return nil, err
 	}
 	defer func() { _ = from.Close() }()
+	return checkDigest(from)
+}
+
+func checkDigest(from io.Reader) (*Snapshot, error) {
 	f, err := backup.Open(from)
 	if err == nil {
 		err = f.Check()

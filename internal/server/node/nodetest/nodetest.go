@@ -75,6 +75,12 @@ type Served struct {
 func Serve(t *testing.T, f *config.File) *Served {
 	t.Helper()
 	n, id, secret := Region(t, f)
+	return ServeNode(t, f, n, id, string(secret))
+}
+
+// ServeNode serves a node that is open, with the root credentials of its region.
+func ServeNode(t *testing.T, f *config.File, n *node.Node, id, secret string) *Served {
+	t.Helper()
 	listeners, err := n.Listen(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +88,7 @@ func Serve(t *testing.T, f *config.File) *Served {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- n.Run(ctx, listeners...) }()
-	s := &Served{T: t, Node: n, File: f, URL: "http://" + listeners[0].Addr().String(), ID: id, Secret: string(secret)}
+	s := &Served{T: t, Node: n, File: f, URL: "http://" + listeners[0].Addr().String(), ID: id, Secret: secret}
 	for _, l := range listeners {
 		s.Addresses = append(s.Addresses, l.Addr().String())
 	}
