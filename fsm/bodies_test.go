@@ -112,7 +112,7 @@ func goldenCommands() []Command {
 	bodies = append(bodies,
 		&PutOperatorKey{OperatorKey{AccessKey{"AKIA8", "111122223333", "operator/ann", 3, []byte{0xc8}, true, 1025, 21}, "admin socket of node node-1"}},
 		&DeleteOperatorKey{"AKIA8"},
-		&SetBackTime{1026},
+		&SetBackTime{To: 1026},
 		&RequireConfirmations{true},
 		&PutPendingAct{ActRequest{ID: "act-1", Method: "POST", Path: "/v1/recovery-keys", Body: []byte("{}"), Action: "RegisterRecoveryKey", RequestedBy: "admin socket of node node-1"}},
 		&ConfirmPendingAct{"act-1", "AKIA8", "arn:aws:trent:us-east-1:111122223333:operator/ann"},
@@ -158,6 +158,8 @@ var unset = map[string]bool{
 	"AdoptHome.Sync.Rows.Identities.Credentials": true,
 
 	"InitRegion.Region.TrackedSince": true, // BeginTracking sets it
+
+	"SetBackTime.Ages": true, // written before there was such a field; TestSetBackAges
 
 	"PutRecoveryKey.RecoveryKey.RehearsedAt": true, // RecordRehearsal sets it
 	"BeginRotation.RecoveryKey.RehearsedAt":  true,

@@ -112,7 +112,7 @@ func (c chance) body() Body {
 		if n := c.Intn(4); n > 0 {
 			return &TermStart{fmt.Sprint("node-", n)}
 		}
-		return &SetBackTime{max(1, c.s.Now()-day/8)}
+		return &SetBackTime{To: max(1, c.s.Now()-day/8)}
 	case 1:
 		b := initBody()
 		return b

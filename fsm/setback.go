@@ -14,7 +14,13 @@ const KindSetBackTime Kind = 150
 type SetBackTime struct {
 	// To is the time that the clocks of a majority have now, milliseconds.
 	To int64 `cbor:"1,keyasint"`
+	// Ages, from LevelAges on, also takes back the times by which the region judges how old
+	// something is. Left in the false future, they would make it look fresh until then.
+	Ages bool `cbor:"2,keyasint,omitempty"`
 }
+
+// LevelAges is the feature level from which on SetBackTime.Ages may be set.
+const LevelAges = 15
 
 // SetBack is what the region records about such changes.
 type SetBack struct {
@@ -59,8 +65,41 @@ func applySetBackTime(t *tx, c *SetBackTime) outcome {
 		}
 	}
 	t.endLogins(c.To)
+	if c.Ages {
+		t.setBackAges(c.To)
+	}
 	t.now = c.To
 	return done()
+}
+
+// setBackAges makes what was seen after a time count as seen at that time. Requests that wait for
+// a second operator end instead: their time also tells which operators may confirm them.
+func (t *tx) setBackAges(to int64) {
+	for a := range from[PendingAct](&t.view, tablePendingActs, indexID, nil) {
+		if a.RequestedAt > to {
+			t.remove(tablePendingActs, a)
+		}
+	}
+	if r := t.regionRow(); r.Home != nil && r.Home.CurrentAt > to {
+		home := *r.Home
+		home.CurrentAt = to
+		r.Home = &home
+	}
+	setBackRows(t, tableOtherRegions, to, func(o *OtherRegion) *int64 { return &o.HeardAt })
+	setBackRows(t, tableKeyStores, to, func(s *KeyStore) *int64 { return &s.Since })
+	setBackRows(t, tableKeyUses, to, func(u *KeyUse) *int64 { return &u.At })
+	setBackRows(t, tableCredentialUses, to, func(u *CredentialUse) *int64 { return &u.At })
+	setBackRows(t, tableRecoveryKeys, to, func(k *RecoveryKey) *int64 { return &k.RehearsedAt })
+}
+
+func setBackRows[T any](t *tx, table string, to int64, at func(*T) *int64) {
+	for old := range from[T](&t.view, table, indexID, nil) {
+		if *at(old) > to {
+			row := *old
+			*at(&row) = to
+			t.put(table, &row)
+		}
+	}
 }
 
 // era returns how often the region's time was set back.

@@ -19,8 +19,8 @@ func TestSetBackTime(t *testing.T) {
 	if l.state().Region().HoldUntil != ahead+holdFor || l.state().Now() != ahead {
 		t.Fatalf("the jump was not noticed: %+v", l.state().Region())
 	}
-	l.refused(&SetBackTime{ahead}, ahead, Conflict, "region time is not ahead")
-	if r := l.do(&SetBackTime{now0 + day}, ahead); r.Code != OK {
+	l.refused(&SetBackTime{To: ahead}, ahead, Conflict, "region time is not ahead")
+	if r := l.do(&SetBackTime{To: now0 + day}, ahead); r.Code != OK {
 		t.Fatalf("%+v", r)
 	}
 	st := l.state()

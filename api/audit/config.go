@@ -78,6 +78,9 @@ type Config struct {
 	KeepFor  time.Duration
 	KeepSize int64
 	Hold     func() uint64
+	// AgeAt returns the time by which KeepFor judges ages, so that a wrong clock removes nothing
+	// early. The zero time keeps all. Default: Now.
+	AgeAt func() time.Time
 	// Compress replaces closed segments by compressed ones, with .gz after their name.
 	Compress bool
 	// Zstd does so with Zstandard and .zst instead, whatever Compress says. Segments that are compressed already stay as they are.

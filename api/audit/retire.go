@@ -80,7 +80,11 @@ func (l *Log) outlived(closed []slot) (n int, reason string, err error) {
 		sizes[i] = id.size
 		total += id.size
 	}
-	oldest := l.cfg.Now().Add(-l.cfg.KeepFor).UTC().Format(eventTimeLayout)
+	now := l.cfg.Now
+	if l.cfg.AgeAt != nil {
+		now = l.cfg.AgeAt
+	}
+	oldest := now().Add(-l.cfg.KeepFor).UTC().Format(eventTimeLayout)
 	for i, s := range closed {
 		why := ""
 		if l.cfg.KeepSize > 0 && total > l.cfg.KeepSize {

@@ -258,3 +258,22 @@ func TestUnsettledSegmentIsTold(t *testing.T) {
 		t.Errorf("status %+v", st)
 	}
 }
+
+// A clock that is ahead must not remove records early.
+func TestRetentionGoesByAgeAt(t *testing.T) {
+	var at atomic.Pointer[time.Time]
+	at.Store(&time.Time{})
+	r := newRig(t, func(c *Config) {
+		c.KeepFor, c.AgeAt = 24*time.Hour, func() time.Time { return *at.Load() }
+		c.Now = func() time.Time { return testTime.Add(30 * 24 * time.Hour) }
+	})
+	r.append(numbered(0))
+	r.rotate()
+	r.indexed()
+	if n := len(r.segments()); n != 2 {
+		t.Fatalf("%d segments during a hold, want 2", n)
+	}
+	at.Store(new(testTime.Add(25 * time.Hour)))
+	r.log.upkeep.signal()
+	eventually(t, "the first segment is gone", func() bool { return len(r.segments()) == 1 })
+}

@@ -50,7 +50,8 @@ func (m *Members) setBackTime(ctx context.Context, dryRun bool) (c TimeChange, e
 	if dryRun {
 		return c, nil
 	}
-	err = m.service.ProposeOperator(ctx, st, &fsm.SetBackTime{To: to.UnixMilli()}, region.OperatorEvent{Name: "SetBackTime", At: c.To, Details: []region.Note{
+	back := &fsm.SetBackTime{To: to.UnixMilli(), Ages: st.FeatureLevel() >= fsm.LevelAges}
+	err = m.service.ProposeOperator(ctx, st, back, region.OperatorEvent{Name: "SetBackTime", At: c.To, Details: []region.Note{
 		{Name: "from", Value: c.From.Format(time.RFC3339)}, {Name: "to", Value: c.To.Format(time.RFC3339)},
 	}})
 	if c.Done = err == nil; c.Done {

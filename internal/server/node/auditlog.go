@@ -26,8 +26,23 @@ func (n *Node) openAudit(nodeID string) (*audit.Log, error) {
 		Dir: n.cfg.Audit.Dir, NodeID: nodeID, Fsync: audit.FsyncMode(n.cfg.Audit.Fsync), Interval: n.cfg.Audit.SyncInterval,
 		SegmentSize: n.cfg.Audit.SegmentSize, SegmentAge: n.cfg.Audit.MaxAge, Signer: headSigner{n}, OnHead: n.commitHead, Fatal: n.fatal, Logger: n.log,
 		KeepFor: time.Duration(n.cfg.Audit.KeepDays) * 24 * time.Hour, KeepSize: n.cfg.Audit.KeepSize, Compress: n.cfg.Audit.Compress,
-		Zstd: n.cfg.Audit.Zstd, Hold: n.eventsHold, AdminReserve: operator.SocketReserve,
+		Zstd: n.cfg.Audit.Zstd, Hold: n.eventsHold, AgeAt: n.auditAgeAt, AdminReserve: operator.SocketReserve,
 	})
+}
+
+// auditAgeAt returns the time by which audit records expire. Like keys, they go by region time,
+// and stay during the hold after a jump.
+func (n *Node) auditAgeAt() time.Time {
+	select {
+	case <-n.opened:
+	default:
+		return time.Time{}
+	}
+	st := n.cluster.State()
+	if st.Region() == nil || st.Now() < st.Region().HoldUntil {
+		return time.Time{}
+	}
+	return time.UnixMilli(min(st.Now(), time.Now().UnixMilli()))
 }
 
 // eventsHold returns the oldest segment of the audit log that still has events to deliver.

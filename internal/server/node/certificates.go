@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -66,7 +67,7 @@ func (c *certificate) issued(handshake bool) (*tls.Certificate, error) {
 	c.mu.Lock()
 	have := c.loaded
 	c.mu.Unlock()
-	if have != nil && (handshake || time.Since(have.Leaf.NotBefore) < have.Leaf.NotAfter.Sub(have.Leaf.NotBefore)/3) {
+	if have != nil && (handshake || !renewalDue(have.Leaf, time.Now())) {
 		return have, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), issueTimeout)
@@ -81,6 +82,12 @@ func (c *certificate) issued(handshake bool) (*tls.Certificate, error) {
 		return nil, fmt.Errorf("certificate from the region's CA: %w", err)
 	}
 	return c.loaded, nil
+}
+
+// renewalDue is also true of a certificate that was issued while the clock was ahead.
+func renewalDue(leaf *x509.Certificate, now time.Time) bool {
+	age := now.Sub(leaf.NotBefore)
+	return age < 0 || age >= leaf.NotAfter.Sub(leaf.NotBefore)/3
 }
 
 // readAgain makes the next check read the files.
@@ -107,6 +114,8 @@ func (c *certificate) trouble(now time.Time) string {
 	switch until := leaf.NotAfter.UTC().Format(time.RFC3339); {
 	case left <= 0:
 		return "it expired on " + until + ": clients refuse it"
+	case now.Before(leaf.NotBefore):
+		return "it is valid only from " + leaf.NotBefore.UTC().Format(time.RFC3339) + ": clients refuse it. Check the clocks"
 	case c.failure != nil && c.issue != nil:
 		return fmt.Sprintf("it could not be renewed; the old one stays in use until %s: %v", until, c.failure)
 	case c.failure != nil:

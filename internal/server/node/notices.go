@@ -194,6 +194,13 @@ func (s *noticeSender) look(ctx context.Context, st *fsm.State, facts *operator.
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
+	if back := st.Region().SetBack; back != nil {
+		for source, at := range seen {
+			if at > now { // in a future that was taken back: all notices until then would be skipped
+				seen[source] = min(now, back.To)
+			}
+		}
+	}
 	next := make(map[string]int64)
 	for id := range facts.Silent {
 		next[id] = seen[id]

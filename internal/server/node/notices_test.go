@@ -79,6 +79,19 @@ func TestNotices(t *testing.T) {
 	if last.ID == "" || last.Detail["custom-key-store-id"] != "cks-1" {
 		t.Errorf("the last notice is %+v", last)
 	}
+	// A clock was ahead by those 400 days. Once time is set back, what comes is announced again.
+	if res, err := s.Node.Cluster().Propose(t.Context(), fsm.Command{Attempt: 1, Body: &fsm.SetBackTime{To: in(-1).UnixMilli()}}); err != nil || res.Code != fsm.OK {
+		t.Fatal(res, err)
+	}
+	for _, day := range []float64{0, 70.1} {
+		if err := s.Node.LookAhead(t.Context(), target, answers, in(day)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if b, _ := os.ReadFile(target.File); !strings.Contains(string(b), expiry) {
+		t.Errorf("after time was set back the notices are %q, want %q", b, expiry)
+	}
+	_ = os.Remove(target.File)
 	// If its file is lost, a node sends the notices again, with the same ids.
 	if err := os.Remove(filepath.Join(s.Node.Config().DataDir, "notices-t")); err != nil {
 		t.Fatal(err)

@@ -67,7 +67,9 @@ func (a *Admission) admit(ctx context.Context) error {
 	}
 	for _, pod := range a.Pods {
 		until, _ := time.Parse(time.RFC3339, string(s.Data[pod+untilMark])) // an invalid time counts as past
-		if !a.missing(pod, members) || time.Until(until) > tokenRest {
+		// A token that seems to outlast its TTL was made while the clock was ahead, and has ended.
+		left := time.Until(until)
+		if !a.missing(pod, members) || left > tokenRest && left <= membership.DefaultTokenLife+tokenRest {
 			continue
 		}
 		given, err := operator.CreateJoinToken.Call(ctx, a.Node, operator.JoinTokenRequest{TTL: membership.DefaultTokenLife.String()})
