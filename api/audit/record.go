@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 )
 
@@ -235,23 +234,9 @@ func (e *encoder) boolean(name string, value bool) {
 func (e *encoder) time(name string, t time.Time) {
 	e.key(name)
 	e.b = append(e.b, '"')
-	last := lastSecond.Load()
-	if last == nil || last.unix != t.Unix() {
-		last = &second{t.Unix(), t.UTC().Format(eventTimeLayout)}
-		lastSecond.Store(last)
-	}
-	e.b = append(e.b, last.text...)
+	e.b = t.UTC().AppendFormat(e.b, time.RFC3339) // eventTimeLayout, by the library's fast path
 	e.b = append(e.b, '"')
 }
-
-// second is a second and its text in eventTimeLayout.
-type second struct {
-	unix int64
-	text string
-}
-
-// lastSecond is the second of the latest record: a busy node writes many records in each, and formats it once.
-var lastSecond atomic.Pointer[second]
 
 func (e *encoder) part(name string, value []byte) {
 	e.key(name)

@@ -36,6 +36,25 @@ type sessionCaller struct {
 	caller *region.Caller
 	scope  sigv4.Scope
 	key    *sigv4.SigningKey // for scope; nil if the session has signed nothing
+	// good is the index of the last state on which the session had not ended and the caller was
+	// current. It is nil where key is.
+	good *atomic.Uint64
+}
+
+// holds reports whether the session and its caller are good on a state. Most requests of a session
+// meet the same state as the one before.
+func (s *sessionCaller) holds(st *fsm.State) bool {
+	if s.good == nil {
+		return false
+	}
+	if s.good.Load() == st.Index() {
+		return true
+	}
+	if s.caller.Session.Ended(st) || !s.current(st) {
+		return false
+	}
+	s.good.Store(st.Index())
+	return true
 }
 
 // givesWayTo reports whether the key of another scope is worth more: most calls are those of KMS.
@@ -91,10 +110,10 @@ func (a *Authenticator) session(ctx context.Context, st *fsm.State, sig *sigv4.R
 		return nil, Fault(err)
 	case !now.Before(session.Expires):
 		return nil, Fault(sigv4.ExpiredToken())
+	case last.holds(st) && !last.givesWayTo(scope, a.service.Region()):
+		return last.caller, nil
 	case session.Ended(st):
 		return nil, Fault(sigv4.UnrecognizedClient())
-	case last.current(st) && !last.givesWayTo(scope, a.service.Region()):
-		return last.caller, nil
 	}
 	// The strings are parts of the request's headers, which must not live as long as the cache.
 	scope = sigv4.Scope{
@@ -105,7 +124,7 @@ func (a *Authenticator) session(ctx context.Context, st *fsm.State, sig *sigv4.R
 	if err != nil {
 		return nil, err
 	}
-	a.sessions.callers.Put(c.Account, id, sessionCaller{c, scope, key})
+	a.sessions.callers.Put(c.Account, id, sessionCaller{c, scope, key, new(atomic.Uint64)})
 	return c, nil
 }
 
