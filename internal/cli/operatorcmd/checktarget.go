@@ -38,7 +38,7 @@ func targetFindings(ctx context.Context, cfg *config.File) (all []error) {
 	}
 	if dir, ok := t.(target.Directory); ok {
 		notes = append(notes, fmt.Sprintf("the packaged systemd unit can write to %[1]s only with a drop-in that has "+
-			"ReadWritePaths=%[1]s, and a container only if a volume is mounted there", dir))
+			"ReadWritePaths=-%[1]s, and a container only if a volume is mounted there", dir))
 		if sameFileSystem(string(dir), cfg.DataDir) {
 			notes = append(notes, fmt.Sprintf("%s is on the file system of data_dir, and would be lost with it; "+
 				"mount another machine's disk there", dir))

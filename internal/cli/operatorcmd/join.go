@@ -69,8 +69,8 @@ func joinCommand() *cobra.Command {
 		Long: "Add this node to an existing region, with a token from 'trent operator join-token create'. Start the\n" +
 			"node afterwards: it catches up and becomes a voter by itself.\n\n" +
 			"With --address, the token's settings and the flags are tested and written into the configuration\n" +
-			"first, which takes root for /etc/trent/node.hcl. A token carries no command and no setting of the\n" +
-			"HSM: repeat the flags for the seal and the backup. Without --address the file is used as it is.",
+			"first, which takes root for /etc/trent/node.hcl. A token carries no backup target and no setting of\n" +
+			"the HSM: repeat the flags for the seal and the backup. Without --address the file is used as it is.",
 		Example: "  trent operator join --token-file - --address 10.0.0.2 \\\n" +
 			"    --seal tpm --backup-target s3://example-backup/eu-central-1/",
 		Args: cli.Arguments(cobra.NoArgs),

@@ -61,7 +61,7 @@ func (n *Node) ship(ctx context.Context, path string) error {
 	defer func() { _ = file.Close() }()
 	err = n.target.Put(ctx, filepath.Base(path), file)
 	if errors.Is(err, syscall.EROFS) {
-		return fmt.Errorf("%w; under systemd, add ReadWritePaths=%s to the unit in a drop-in", err, n.target.Locate(""))
+		return fmt.Errorf("%w; under systemd, add ReadWritePaths=-%s to the unit in a drop-in", err, n.target.Locate(""))
 	}
 	return err
 }
