@@ -121,8 +121,9 @@ access-scale: ## time the access analysis with 6,000 principals, and the invento
 restore-drill: ## lose a region and restore it from a snapshot; TRENT_DRILL_KEYS sets the number of keys
 	TRENT_DRILL_KEYS=$${TRENT_DRILL_KEYS:-200} $(GO) test -count=1 -timeout 60m -run '^TestRestoreDrill$$' -v ./integration/cluster
 
-backup-drill: ## lose a region under load and restore it from S3 and the recovery key; TRENT_DRILL_KEYS adds keys, TRENT_DRILL_LOAD sets the time
-	TRENT_DRILL_LOAD=$${TRENT_DRILL_LOAD:-90s} $(GO) test -count=1 -timeout 60m -run '^TestBackupDrill$$' -v ./integration/cluster
+backup-drill: ## lose a region under load and restore it from Ceph and from SeaweedFS, or ONLY one; TRENT_DRILL_KEYS adds keys, TRENT_DRILL_LOAD sets the time
+	@.ci/tools clients
+	TRENT_CLIENTS=$(CURDIR)/bin/clients TRENT_DRILL_LOAD=$${TRENT_DRILL_LOAD:-90s} $(GO) test -count=1 -timeout 60m -run '^TestBackupServers$$/$(ONLY)' -v ./integration/cluster
 
 region-drill: ## lose, restore, forget and separate regions in any order, with the manual's commands; TRENT_WALK_SEEDS sets the number of walks, TRENT_WALK_FIRST the first seed
 	TRENT_WALK_SEEDS=$${TRENT_WALK_SEEDS:-20} $(GO) test -count=1 -timeout 60m -run '^TestProceduresInAnyOrder$$' -v ./integration/cluster
@@ -209,7 +210,7 @@ clients: tools ## run SOPS, Tink, SDKs and other clients against a node, as docs
 	cd integration/clients/programs && GOFIPS140=off GOBIN=$(CURDIR)/bin/clients $(GO) install tool
 	cd integration/clients/programs && npm ci --no-audit --no-fund --loglevel=error
 	TRENT_CLIENTS=$(CURDIR)/bin/clients $(GO) test -count=1 -timeout 30m -v -run '^TestClients$$/$(ONLY)' ./integration
-	$(if $(ONLY),,TRENT_CLIENTS=$(CURDIR)/bin/clients $(GO) test -count=1 -timeout 30m -v -run '^Test(Ceph|MariaDB|AgainstVault|LoginsAgainstVault|CopyFromVault)$$' ./integration/cluster ./internal/protocol/vault)
+	$(if $(ONLY),,TRENT_CLIENTS=$(CURDIR)/bin/clients $(GO) test -count=1 -timeout 30m -v -run '^Test(BackupServers|Ceph|MariaDB|AgainstVault|LoginsAgainstVault|CopyFromVault)$$' ./integration/cluster ./internal/protocol/vault)
 
 chart: export PATH := $(PATH):$(CURDIR)/bin/test
 chart: ## check and render the chart with Helm: the installed one, or one built from its module, which takes minutes

@@ -6,12 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
-	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,9 +16,9 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/kms"
-	"github.com/johannesboyne/gofakes3"
-	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
+	"github.com/trentkms/trent/internal/server/target"
+	"github.com/trentkms/trent/internal/server/target/targettest"
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
@@ -34,29 +30,38 @@ type drillKey struct {
 	disabling     bool
 }
 
-// TestBackupDrill destroys all nodes, disks and HSMs of a region under load, at a random moment, and restores it from
-// the backup target and the recovery key. With TRENT_DRILL_LOAD, a duration, the load runs at least that long and the
-// target is the manual's S3 recipe. TRENT_DRILL_KEYS adds keys before the load.
+// TestBackupDrill runs the drill with a bucket in this process. TestBackupServers has real ones.
 func TestBackupDrill(t *testing.T) {
 	t.Parallel()
+	backupDrill(t, targettest.Location, targettest.Serve(t).Options)
+}
+
+// backupDrill destroys all nodes, disks and HSMs of a region under load, at a random moment, and
+// restores it from the bucket and the recovery key. TRENT_DRILL_LOAD is the least duration of the
+// load. TRENT_DRILL_KEYS adds keys before it.
+func backupDrill(t *testing.T, bucket string, s3 target.S3Options) {
 	r := emptyRegion(t)
-	load, command, fetch := 12*time.Second, filepath.Join(r.dir, "ship"), func() string { return filepath.Join(r.dir, "target") }
-	script := fmt.Sprintf("#!/bin/sh\nmkdir -p %[1]s && cp \"$1\" %[1]s/.$$ && test ! -e %[1]s/../lost && mv %[1]s/.$$ %[1]s/\"${1##*/}\"\n", fetch())
-	if text := os.Getenv("TRENT_DRILL_LOAD"); text != "" {
-		load = testutil.Must(time.ParseDuration(text))(t)
-		script, fetch = s3Recipe(t, r.dir)
-	}
+	load := testutil.Must(time.ParseDuration(cmp.Or(os.Getenv("TRENT_DRILL_LOAD"), "12s")))(t)
 	recovery, passphrase := filepath.Join(r.dir, "recovery.key"), filepath.Join(r.dir, "passphrase")
-	for path, text := range map[string]string{command: script, passphrase: "correct horse battery\n"} {
-		if err := os.WriteFile(path, []byte(text), 0o700); err != nil { //nolint:gosec // one is a script
-			t.Fatal(err)
-		}
+	if err := os.WriteFile(passphrase, []byte("correct horse battery\n"), 0o600); err != nil {
+		t.Fatal(err)
 	}
 	r.shape = func(p *process) string {
-		if p.name == "n1" { // the first leader; followers ship too
+		if p.name != "n2" && p.name != "n3" { // not the first leader, since followers ship too
 			return plain(p)
 		}
-		return plain(p) + fmt.Sprintf("backup {\n every = \"6h\"\n directory = \"backup\"\n continuous = true\n command = [%q]\n}\n", command)
+		return plain(p) + fmt.Sprintf(`backup {
+  every      = "6h"
+  directory  = "backup"
+  continuous = true
+  target     = %q
+  s3 {
+    endpoint         = %q
+    ca_file          = %q
+    credentials_file = %q
+  }
+}
+`, bucket, s3.Endpoint, s3.CAFile, s3.CredentialsFile)
 	}
 	r.must("operator", "recovery-key", "generate", recovery, "--passphrase-file", passphrase)
 	first := r.configure()
@@ -75,10 +80,6 @@ func TestBackupDrill(t *testing.T) {
 	for _, p := range r.nodes {
 		_ = p.cmd.Process.Kill()
 	}
-	// A script that is under way may go on. A machine that is lost would not finish it.
-	if err := os.WriteFile(filepath.Join(r.dir, "lost"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
 	stop()
 	for _, p := range r.nodes {
 		p.kill()
@@ -87,9 +88,9 @@ func TestBackupDrill(t *testing.T) {
 		}
 	}
 
-	began, target, p := time.Now(), fetch(), r.configure()
-	fetched := time.Now()
-	out := r.must("operator", "snapshot", "restore", target, "--recovery-key", recovery, "--passphrase-file", passphrase,
+	began, p := time.Now(), r.configure()
+	out := r.must("operator", "snapshot", "restore", bucket, "--recovery-key", recovery, "--passphrase-file", passphrase,
+		"--backup-s3-endpoint", s3.Endpoint, "--backup-s3-ca-file", s3.CAFile, "--backup-s3-credentials-file", s3.CredentialsFile,
 		"--accept-restoring-deleted-keys", "--format", "json", "--config", p.config)
 	p.start()
 	p.await()
@@ -127,9 +128,9 @@ func TestBackupDrill(t *testing.T) {
 	if used == 0 || refused == 0 {
 		t.Errorf("%d keys decrypt and %d are disabled, want some of each", used, refused)
 	}
-	t.Logf("recovery point %.1f s before the loss; %d keys from %d segments with %d entries; download %.1f s, restore until the node serves %.1f s; "+
+	t.Logf("recovery point %.1f s before the loss; %d keys from %d segments with %d entries; restore until the node serves %.1f s; "+
 		"%d keys of the load decrypt, %d stay disabled", lost.Sub(covered).Seconds(), report.Replay.Keys, report.Replay.Segments,
-		report.Replay.Entries, fetched.Sub(began).Seconds(), serves.Sub(fetched).Seconds(), used, refused)
+		report.Replay.Entries, serves.Sub(began).Seconds(), used, refused)
 }
 
 // fill creates keys.
@@ -189,38 +190,4 @@ func (r *regionOf) changeKeys(t *testing.T) (keys *[]drillKey, stop func()) {
 		})
 	}
 	return keys, func() { cancel(); work.Wait() }
-}
-
-// s3Recipe returns the manual's script, pointed at an S3 server of the test's own, and a function that runs the
-// manual's download. The server takes nothing more once dir has the file "lost".
-func s3Recipe(t *testing.T, dir string) (script string, fetch func() string) {
-	manual := string(testutil.Must(os.ReadFile("../../docs/operations/backup.md"))(t))
-	upload := regexp.MustCompile("(?s)```bash\n#!/bin/sh\n(.*?)```").FindStringSubmatch(manual)
-	download := regexp.MustCompile(`(?m)^\$ (aws s3 sync .*) /backup/target$`).FindStringSubmatch(manual)
-	if upload == nil || download == nil {
-		t.Fatal("docs/operations/backup.md has no recipe for S3")
-	}
-	bucket := s3mem.New()
-	if err := bucket.CreateBucket("example-backup"); err != nil {
-		t.Fatal(err)
-	}
-	s3 := gofakes3.New(bucket).Server()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, err := os.Stat(filepath.Join(dir, "lost")); err == nil && r.Method != http.MethodGet && r.Method != http.MethodHead {
-			http.Error(w, "the machine is lost", http.StatusForbidden)
-			return
-		}
-		s3.ServeHTTP(w, r)
-	}))
-	t.Cleanup(server.Close)
-	env := "#!/bin/sh\nexport AWS_ACCESS_KEY_ID=drill AWS_SECRET_ACCESS_KEY=drill AWS_DEFAULT_REGION=us-east-1 " +
-		"AWS_EC2_METADATA_DISABLED=true\n"
-	here := strings.NewReplacer("aws s3 ", "aws --endpoint-url "+server.URL+" s3 ")
-	return env + here.Replace(upload[1]), func() string {
-		target := filepath.Join(dir, "target")
-		if out, err := exec.Command("sh", "-c", env+here.Replace(download[1])+" "+target).CombinedOutput(); err != nil { //nolint:gosec // the manual's
-			t.Fatalf("%s = %v: %s", download[1], err, out)
-		}
-		return target
-	}
 }

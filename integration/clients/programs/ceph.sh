@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # Starts a Ceph of one monitor, one OSD in memory and one RGW on the loopback address, with rgw.conf
 # added to its settings. Source it: it sets S3, and stops Ceph when the shell ends.
+# rgw_https may hold more options of RGW's frontend.
 ceph=$(mktemp -d) ceph_pids=
 trap 'kill -9 $ceph_pids || true; wait; rm -rf "$ceph"' EXIT
 free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
@@ -29,7 +30,7 @@ osd pool default size = 1
 osd pool default pg num = 1
 osd crush chooseleaf type = 0
 rgw data = $ceph
-rgw frontends = beast endpoint=${S3#http://}
+rgw frontends = beast endpoint=${S3#http://} ${rgw_https-}
 rgw crypt require ssl = false
 END
 mkdir "$ceph/osd"
