@@ -94,8 +94,9 @@ func TestIdentitiesAreChecked(t *testing.T) {
 	}
 }
 
-// handshake tries to connect with a configuration of its own and reports whether the server keeps the connection.
-func handshake(t *testing.T, s *Server, cfg *tls.Config) error {
+// shakeHands tries to connect with a configuration of its own and reports whether the server keeps
+// the connection.
+func shakeHands(t *testing.T, s *Server, cfg *tls.Config) error {
 	t.Helper()
 	conn, err := (&tls.Dialer{Config: cfg}).DialContext(seconds(t, 5), "tcp", s.Advertise())
 	if err != nil {
@@ -122,7 +123,7 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 	base := func() *tls.Config {
 		return &tls.Config{RootCAs: good.pool, ServerName: dnsName("b", "cluster-1"), NextProtos: []string{protoRPC}, Certificates: []tls.Certificate{good.cert}}
 	}
-	if err := handshake(t, b, base()); err != nil {
+	if err := shakeHands(t, b, base()); err != nil {
 		t.Fatalf("a good one: %v", err)
 	}
 	for name, change := range map[string]func(*tls.Config){
@@ -139,7 +140,7 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 	} {
 		cfg := base()
 		change(cfg)
-		if err := handshake(t, b, cfg); err == nil {
+		if err := shakeHands(t, b, cfg); err == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}

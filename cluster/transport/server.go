@@ -15,6 +15,7 @@ import (
 	"github.com/trentkms/trent/cluster"
 	"github.com/trentkms/trent/cluster/places"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/handshake"
 )
 
 // Bounds of arriving connections.
@@ -208,7 +209,7 @@ func (s *Server) accept(ln *places.Listener, config tlsConfig) {
 
 // greet does the handshake and hands the connection to its protocol.
 func (s *Server) greet(raw net.Conn, config tlsConfig) {
-	conn := tls.Server(raw, &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: config})
+	conn := handshake.NewServer(&tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: config}).Conn(raw)
 	ctx, cancel := context.WithTimeout(s.life, handshakeTimeout)
 	err := conn.HandshakeContext(ctx)
 	cancel()

@@ -16,6 +16,7 @@ import (
 	"github.com/trentkms/trent/cluster/places"
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/internal/base/handshake"
 )
 
 // Time limits of connections. A client that sends its headers or its body slowly, or keeps an idle connection, gives the
@@ -45,9 +46,9 @@ type httpServer struct{ *http.Server }
 
 func (s httpServer) Serve(ln net.Listener) error {
 	if s.TLSConfig != nil {
-		return s.ServeTLS(ln, "", "")
+		ln = handshake.NewServer(s.TLSConfig).Listener(ln)
 	}
-	return s.Server.Serve(ln)
+	return s.Server.Serve(linesListener{ln, s.ErrorLog})
 }
 
 // Listener is an open address with what serves it.
@@ -122,7 +123,7 @@ func newListenerWith(ln net.Listener, l config.Listener, certs *certificate, h h
 			_ = ln.Close()
 			return nil, fmt.Errorf("listener %q: %w", l.Name, err)
 		}
-		srv.TLSConfig = &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: certs.get}
+		srv.TLSConfig = &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: certs.get, NextProtos: []string{"http/1.1"}}
 		if l.MinVersion == "1.2" {
 			srv.TLSConfig.MinVersion = tls.VersionTLS12
 		}

@@ -33,6 +33,9 @@ func followRequests(srv *http.Server) {
 		return context.WithValue(ctx, connectionKey{}, conn)
 	}
 	srv.ConnState = func(c net.Conn, s http.ConnState) {
+		if counted, ok := c.(interface{ enter(http.ConnState) }); ok {
+			counted.enter(s)
+		}
 		if s == http.StateIdle {
 			places.Of(c).Idle()
 			patientOf(c).Idle()
