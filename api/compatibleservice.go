@@ -88,6 +88,11 @@ func (x *compatibleExchange) Decode(_ context.Context, r *pipeline.Request) (_ p
 	if err != nil {
 		return x, fault.New(fault.ValidationException, "%s", err.Error())
 	}
+	if x.wire != wireJSON {
+		if err := r.ReserveInput(body); err != nil {
+			return x, err
+		}
+	}
 	if x.invalid, err = decodeJSON(x.op.Input, body, x.in); err != nil {
 		return x, err
 	}

@@ -217,3 +217,6 @@ func newTable(ops []*Operation) table {
 	}
 	return t
 }
+
+// Input is the struct type of the operation's input.
+func (op *Operation) Input() reflect.Type { return op.input.Type() }

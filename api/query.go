@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -298,6 +297,5 @@ func (x *queryExchange) Encode(r *pipeline.Request, buf []byte) []byte {
 		o.Status, o.Code = x.relayed.Status, cmp.Or(x.relayed.Code, o.Code)
 		return append(buf, body...)
 	}
-	_, charged := r.Call.Work.Spent()
-	return query.AppendAnswer(slices.Grow(buf, charged+charged/8), x.api.Namespace, r.Name, r.ID, r.Output)
+	return query.AppendAnswer(buf, x.api.Namespace, r.Name, r.ID, r.Output)
 }

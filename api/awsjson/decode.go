@@ -5,12 +5,16 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/trentkms/trent/internal/base/values"
 	"github.com/trentkms/trent/region/shape"
 )
 
-// maxItems bounds lists and maps. It is far above every limit of the service, so that those are reported in its words, and keeps
-// a body of small items from becoming many times its size in memory.
+// maxItems bounds each list and map, and the budget of package values all of them together. Both
+// are far above every limit of the service, so that those are reported in its words.
 const maxItems = 4096
+
+// pairBytes is the size of a shape.Pair.
+const pairBytes = 32
 
 // arenaChunk is how much memory the texts of one request share; see decoder.keep.
 const arenaChunk = 512
@@ -21,7 +25,7 @@ const arenaChunk = 512
 // copied from the body.
 func (s *Shape) Decode(body []byte, dst any) (invalid *ValidationError, err error) {
 	v := s.elem(dst)
-	d := decoder{scanner: scanner{in: body}}
+	d := decoder{scanner: scanner{in: body}, budget: values.For(len(body))}
 	if d.object(s.plan, v, 0) {
 		d.end()
 	}
@@ -60,7 +64,8 @@ func (s *Shape) elem(v any) reflect.Value {
 type decoder struct {
 	scanner
 	checker
-	arena strings.Builder
+	arena  strings.Builder
+	budget values.Budget
 }
 
 // object reads a structure, sets defaults and checks constraints.
@@ -138,13 +143,16 @@ func (d *decoder) list(m *member, i int, v reflect.Value, depth int) bool {
 	}
 	v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 	d.steps = append(d.steps, step{m.lower, i, 0})
+	size := int(v.Type().Elem().Size()) //nolint:gosec // of a structure
 	ok := d.elements(depth, func(k int) bool {
-		if k >= maxItems {
+		more := 0
+		if k == v.Cap() {
+			more = max(k, 1)
+		}
+		if k >= maxItems || !d.budget.Take(1, more*size) {
 			return d.fail("A list in the request body has too many items")
 		}
-		if k == v.Cap() {
-			v.Grow(1)
-		}
+		v.Grow(more)
 		v.SetLen(k + 1)
 		if m.item.kind != kindStruct {
 			return d.scalar(m.item, v.Index(k))
@@ -164,7 +172,7 @@ func (d *decoder) context(to *shape.EncryptionContext, depth int) bool {
 	var few [8]shape.Pair
 	pairs := few[:0]
 	ok := d.entries(depth, func(key []byte) bool {
-		if len(pairs) >= maxItems {
+		if len(pairs) >= maxItems || !d.budget.Take(1, pairBytes) {
 			return d.fail("A map in the request body has too many entries")
 		}
 		name := d.keep(key)

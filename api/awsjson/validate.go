@@ -118,7 +118,11 @@ func shownList(v reflect.Value) string {
 		if k > 0 {
 			b.WriteString(", ")
 		}
-		fmt.Fprint(&b, v.Index(k))
+		if item := v.Index(k); item.Kind() == reflect.String { // fmt would allocate for each
+			b.WriteString(item.String())
+		} else {
+			fmt.Fprint(&b, item)
+		}
 		if b.Len() > maxEcho {
 			break
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/answer"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/iam"
@@ -182,7 +183,7 @@ func simulate(s service, c *region.Call, caller *region.Caller, in *simulation) 
 		}
 		r := withinPolicies(who.result(who.request(s, c, a, t, action, in.owner, given), resource))
 		switch err := c.Work.Err(); {
-		case err == nil && c.Work.Fits(r.size()):
+		case err == nil && c.Work.Fits(answer.Size(&r)):
 			out.EvaluationResults = append(out.EvaluationResults, r)
 		case err != nil && !errors.Is(err, work.ErrSpent):
 			return nil, err

@@ -254,15 +254,3 @@ type allowance struct{ allowed, denied bool }
 func (a *allowance) add(e policy.Effect) {
 	a.allowed, a.denied = a.allowed || e == policy.Allow, a.denied || e == policy.Deny
 }
-
-// size is about how many bytes the result takes in an answer.
-func (r *EvaluationResult) size() int {
-	n := 512 + len(r.EvalActionName) + len(r.EvalResourceName) + 160*len(r.Steps)
-	for i := range r.MatchedStatements {
-		n += 224 + len(r.MatchedStatements[i].SourcePolicyID) + len(r.MatchedStatements[i].Sid)
-	}
-	for _, key := range r.MissingContextValues {
-		n += 32 + len(key)
-	}
-	return n
-}

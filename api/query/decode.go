@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/awsjson"
+	"github.com/trentkms/trent/internal/base/values"
 	"github.com/trentkms/trent/region/shape"
 )
 
@@ -27,6 +29,7 @@ const (
 type Form struct {
 	values map[string]string
 	names  []string // sorted
+	budget values.Budget
 }
 
 // ErrForm reports a body that is not a form, or one with a parameter twice. Its text is for the client.
@@ -51,12 +54,12 @@ func ParseRequest(body []byte, query string) (*Form, error) {
 	if err != nil {
 		return nil, &ErrForm{"The request body is not a form: " + err.Error()}
 	}
-	f := &Form{values: make(map[string]string, len(parsed))}
-	for name, values := range parsed {
-		if len(values) != 1 {
-			return nil, &ErrForm{fmt.Sprintf("The parameter %q occurs more than once.", name)}
+	f := &Form{values: make(map[string]string, len(parsed)), budget: values.For(len(all))}
+	for name, given := range parsed {
+		if len(given) != 1 {
+			return nil, &ErrForm{fmt.Sprintf("The parameter %.256q occurs more than once.", name)}
 		}
-		f.values[name] = values[0]
+		f.values[name] = given[0]
 		f.names = append(f.names, name)
 	}
 	slices.Sort(f.names)
@@ -75,14 +78,67 @@ func (f *Form) has(name string) bool {
 	return i < len(f.names) && strings.HasPrefix(f.names[i], name+".")
 }
 
+// mayHave is false for most members that a structure lacks, and allocates nothing for them.
+func (f *Form) mayHave(prefix, member string) bool {
+	i, _ := slices.BinarySearch(f.names, prefix)
+	for _, name := range f.names[i:] {
+		rest, within := strings.CutPrefix(name, prefix)
+		if !within {
+			break
+		}
+		if len(rest) >= len(member) && strings.EqualFold(rest[:len(member)], member) {
+			return true
+		}
+	}
+	return false
+}
+
 // JSON renders the parameters that a structure has as the JSON object that package awsjson decodes into it.
 func (f *Form) JSON(t reflect.Type) ([]byte, error) {
 	object, err := f.object("", t, 0)
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(object)
+	budget := f.budget
+	text, fits := appendJSON(&budget, nil, object)
+	if !fits {
+		return nil, &ErrForm{"The request has too many control characters."}
+	}
+	return text, nil
 }
+
+// appendJSON appends what Form.value has made. encoding/json would take six bytes for each of
+// "<>&", and copy them thrice.
+func appendJSON(budget *values.Budget, b []byte, value any) (_ []byte, fits bool) {
+	switch v := value.(type) {
+	case string:
+		return values.AppendText(budget, b, v)
+	case []any:
+		b = append(b, '[')
+		for _, item := range v {
+			b, fits = appendJSON(budget, b, item)
+			if !fits {
+				return b, false
+			}
+			b = append(b, ',')
+		}
+		return append(bytes.TrimSuffix(b, comma), ']'), true
+	case map[string]any:
+		b = append(b, '{')
+		for _, name := range slices.Sorted(maps.Keys(v)) {
+			b, fits = appendJSON(budget, append(strconv.AppendQuote(b, name), ':'), v[name])
+			if !fits {
+				return b, false
+			}
+			b = append(b, ',')
+		}
+		return append(bytes.TrimSuffix(b, comma), '}'), true
+	}
+	text, _ := json.Marshal(value) // a number, a truth value or nil
+	return append(b, text...), true
+}
+
+var comma = []byte{','}
 
 var errDepth = errors.New("query: structures are nested too deeply")
 
@@ -110,7 +166,7 @@ func (f *Form) object(prefix string, t reflect.Type, depth int) (map[string]any,
 			continue
 		}
 		name, _, _ := strings.Cut(wire, ",")
-		if name == "" || name == "-" {
+		if name == "" || name == "-" || !f.mayHave(prefix, name) {
 			continue
 		}
 		v, err := f.value(prefix+name, field.Type, depth)
@@ -167,7 +223,7 @@ func scalar(name, text string, t reflect.Type) (any, error) {
 		if at, err := time.Parse(time.RFC3339, text); err == nil {
 			return float64(at.UnixMilli()) / 1000, nil
 		}
-		return nil, &ErrForm{fmt.Sprintf("The parameter %s has the value %q, which is no time in ISO 8601.", name, text)}
+		return nil, &ErrForm{fmt.Sprintf("The parameter %s has the value %.256q, which is no time in ISO 8601.", name, text)}
 	case reflect.Bool:
 		if b, err := strconv.ParseBool(strings.ToLower(text)); err == nil {
 			return b, nil
@@ -177,7 +233,7 @@ func scalar(name, text string, t reflect.Type) (any, error) {
 			return n, nil
 		}
 	}
-	return nil, &ErrForm{fmt.Sprintf("The parameter %s has the value %q, which is no %s.", name, text, t.Kind())}
+	return nil, &ErrForm{fmt.Sprintf("The parameter %s has the value %.256q, which is no %s.", name, text, t.Kind())}
 }
 
 // list renders name.member.1, name.member.2 and so on. An empty list is written as an empty parameter of its name.

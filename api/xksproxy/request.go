@@ -10,6 +10,7 @@ import (
 
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/hsm/xks"
+	"github.com/trentkms/trent/internal/base/values"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/envelope"
@@ -32,7 +33,7 @@ type request struct {
 // parse reads the body. The caller must wipe the result, even if there is an error.
 func (x *exchange) parse() (*request, error) {
 	in := new(request)
-	if err := json.Unmarshal(x.body, in); err != nil {
+	if values.CheckJSON(x.body) != nil || json.Unmarshal(x.body, in) != nil {
 		return in, refuse(xks.ValidationException, "The request is not the JSON object that it should be.")
 	}
 	return in, x.check(in)

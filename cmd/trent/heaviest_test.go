@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -41,7 +40,8 @@ type heavy struct {
 
 // TestHeaviestRequests sends every operation of every table its most expensive input, by a user whose policies are as expensive, and reports what
 // each takes: the steps and the size of the answer are within the request's budget, and so is the memory. An operation without an input here
-// fails the test.
+// fails the test. Then each row gets the densest inputs of its type. What a request allocates, it
+// must have reserved.
 func TestHeaviestRequests(t *testing.T) {
 	if testing.Short() {
 		t.Skip("one process measures its memory, which the race detector multiplies")
@@ -61,6 +61,8 @@ func TestHeaviestRequests(t *testing.T) {
 			in, ok := table.inputs[name]
 			if !ok && strings.HasPrefix(name, "GET ") { // a read of the operator API needs no input
 				in = sends("")
+			} else if !ok && table.service == "trent" && smallRow(name) {
+				continue
 			} else if !ok {
 				t.Errorf("%s %s has no input here: add the most expensive one that it takes", table.service, name)
 				continue
@@ -73,6 +75,8 @@ func TestHeaviestRequests(t *testing.T) {
 			}
 		}
 	}
+	l.askServices()
+	l.densestInputs()
 }
 
 // heavyLab is a node whose handler is called without a connection, so that what is measured is the node's own.
@@ -99,12 +103,17 @@ func (l *heavyLab) request(who sigv4.Credentials, service, name, body string) *h
 		method, path, _ = strings.Cut(name, " ")
 		path = api.OperatorPrefix + path
 	}
-	r := httptest.NewRequest(method, l.URL+path, strings.NewReader(body)).WithContext(l.T.Context())
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}
 	if service == "kms" {
-		r.Header.Set("Content-Type", "application/x-amz-json-1.1")
-		r.Header.Set("X-Amz-Target", "TrentService."+name)
+		header = http.Header{"Content-Type": {"application/x-amz-json-1.1"}, "X-Amz-Target": {"TrentService." + name}}
 	}
+	return l.signed(who, service, method, path, header, body)
+}
+
+func (l *heavyLab) signed(who sigv4.Credentials, service, method, path string, header http.Header, body string) *http.Request {
+	l.T.Helper()
+	r := httptest.NewRequest(method, l.URL+path, strings.NewReader(body)).WithContext(l.T.Context())
+	r.Header = header
 	signer, err := sigv4.NewSigner(who, l.File.Region, service)
 	if err == nil {
 		err = signer.Sign(r, sha256.Sum256([]byte(body)), time.Now())
@@ -167,17 +176,9 @@ func (l *heavyLab) measure(service, name string, in *heavy) {
 		operation = service + ":" + name
 	}
 	r := l.request(who, service, path, body)
-	ctx, cancel := context.WithTimeout(l.T.Context(), time.Minute)
-	defer cancel()
-	r = r.WithContext(ctx)
-	w := &counted{header: make(http.Header), status: http.StatusOK, ended: cancel}
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	began := processorTime(l.T)
-	l.handler.ServeHTTP(w, r)
-	took := processorTime(l.T) - began
-	runtime.ReadMemStats(&after)
-	allocated := after.TotalAlloc - before.TotalAlloc
+	began, index := processorTime(l.T), l.Node.Cluster().State().Index()
+	w, cost := l.serve(r)
+	took, allocated := processorTime(l.T)-began, cost.Allocated
 
 	steps := l.steps(operation)
 	l.T.Logf("%-55s %3d body %7d answer %7d steps %8d allocated %6.1f MiB processor %v",
@@ -188,6 +189,11 @@ func (l *heavyLab) measure(service, name string, in *heavy) {
 	if steps > work.Steps || w.size > work.Bytes+work.Bytes/4 && !in.whole || allocated > maxAllocated {
 		l.T.Errorf("%s takes %d steps, %d bytes of memory and %d of an answer", operation, steps, allocated, w.size)
 	}
+	garbage := steps // work of many steps takes turns, which bounds how much of it is under way
+	if l.Node.Cluster().State().Index() > index {
+		garbage += changeGarbage
+	}
+	l.holdReserved(operation, w, cost, garbage, func() *http.Request { return l.request(who, service, path, body) })
 }
 
 // steps are the most that an operation has taken so far, as the metrics have it.

@@ -12,6 +12,7 @@ type Bytes struct {
 
 	mu    sync.Mutex
 	total int64
+	given int64
 	held  map[string]int64
 }
 
@@ -27,6 +28,7 @@ func (b *Bytes) Take(tenant string, n, most int64) bool {
 	}
 	b.held[tenant] += n
 	b.total += n
+	b.given += n
 	return true
 }
 
@@ -38,6 +40,13 @@ func (b *Bytes) Return(tenant string, n int64) {
 	if b.held[tenant] -= n; b.held[tenant] == 0 {
 		delete(b.held, tenant)
 	}
+}
+
+// Given is what all tenants have ever taken.
+func (b *Bytes) Given() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.given
 }
 
 // Taken is what all tenants hold.

@@ -4,8 +4,6 @@
 package rpccbor
 
 import (
-	"encoding/json"
-	"errors"
 	"net/http"
 	"reflect"
 	"strings"
@@ -32,45 +30,7 @@ func SetHeader(h http.Header) {
 }
 
 // The options are constant and valid, so there is no error.
-var (
-	decoder, _ = cbor.DecOptions{
-		DupMapKey: cbor.DupMapKeyEnforcedAPF, MaxNestedLevels: 16, MaxArrayElements: 1024, MaxMapPairs: 64,
-		DefaultMapType: reflect.TypeFor[map[string]any](),
-	}.DecMode()
-	encoder, _ = cbor.EncOptions{Time: cbor.TimeUnixDynamic, TimeTag: cbor.EncTagRequired, Sort: cbor.SortBytewiseLexical}.EncMode()
-)
-
-var errBody = errors.New("the body is no CBOR map of the operation's members")
-
-// JSON returns the body of a request as the JSON protocol has it.
-func JSON(body []byte) ([]byte, error) {
-	object := map[string]any{}
-	if len(body) > 0 && decoder.Unmarshal(body, &object) != nil {
-		return nil, errBody
-	}
-	text, err := json.Marshal(withSeconds(object))
-	if err != nil {
-		return nil, errBody
-	}
-	return text, nil
-}
-
-// withSeconds replaces times by their seconds since 1970.
-func withSeconds(v any) any {
-	switch v := v.(type) {
-	case time.Time:
-		return float64(v.UnixMilli()) / 1000
-	case []any:
-		for i := range v {
-			v[i] = withSeconds(v[i])
-		}
-	case map[string]any:
-		for name := range v {
-			v[name] = withSeconds(v[name])
-		}
-	}
-	return v
-}
+var encoder, _ = cbor.EncOptions{Time: cbor.TimeUnixDynamic, TimeTag: cbor.EncTagRequired, Sort: cbor.SortBytewiseLexical}.EncMode()
 
 // Append appends an output, given by a pointer.
 func Append(b []byte, out any) []byte { return appendValue(b, plain(reflect.ValueOf(out))) }
@@ -85,6 +45,10 @@ func appendValue(b []byte, v any) []byte {
 	return append(b, encoded...)
 }
 
+func isStructure(t reflect.Type) bool {
+	return t.Kind() == reflect.Pointer || t.Kind() == reflect.Struct && t != reflect.TypeFor[time.Time]()
+}
+
 // plain turns structures into maps. It returns nil for a member that is absent.
 func plain(v reflect.Value) any {
 	switch kind := v.Kind(); {
@@ -92,13 +56,15 @@ func plain(v reflect.Value) any {
 		return nil
 	case kind == reflect.Pointer:
 		return plain(v.Elem())
+	case kind == reflect.Slice && !isStructure(v.Type().Elem()): // it may have 100,000 times or numbers
+		return v.Interface()
 	case kind == reflect.Slice:
 		list := make([]any, v.Len())
 		for i := range list {
 			list[i] = plain(v.Index(i))
 		}
 		return list
-	case kind != reflect.Struct || v.Type() == reflect.TypeFor[time.Time]():
+	case !isStructure(v.Type()):
 		return v.Interface()
 	case strings.HasPrefix(v.Type().Name(), "Opt["):
 		if !v.FieldByName("Set").Bool() {

@@ -13,6 +13,10 @@ var bodies = map[string]string{
 	"a16141819f01ff":               `{"A":[[1]]}`,
 	"a2614101614102":               "", // a member twice
 	"a16141f97e00":                 "", // not a number
+	"a1614186f4f5f620190100410f":   `{"A":[false,true,null,-1,256,"Dw=="]}`,
+	"a17f61416142ff620a22":         `{"AB":"\n\""}`, // a name in chunks
+	"a16141d82080":                 "",              // a tag that is no time
+	"a1614161ff":                   "",              // no UTF-8
 	"a10101":                       "",
 	"80":                           "",
 	"a0a0":                         "",

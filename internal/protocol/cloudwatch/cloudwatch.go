@@ -15,6 +15,7 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/answer"
 	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/region"
@@ -122,7 +123,7 @@ func (in *listMetricsInput) query(c *region.Call) (usage.Query, error) {
 const (
 	metricsPerPage = 500
 	keySteps       = 32 // to look at a key
-	pointBytes     = 32 // of a time and a value in an answer; maxDataPoints of them fit into one
+
 )
 
 func (g *Region) listMetrics(ctx context.Context, c *region.Call, in *listMetricsInput) (*listMetricsOutput, error) {
@@ -351,11 +352,12 @@ func (g *Region) getMetricData(ctx context.Context, c *region.Call, in *getDataI
 			points, r.Status = points[:room], "PartialData"
 			out.NextToken = shape.Opt[string]{Value: fmt.Sprintf("%d/%d", i, sent+room), Set: true}
 		}
-		if !c.Work.Fits(len(points) * pointBytes) {
-			return nil, errNoRoom
-		}
+		r.Times, r.Values = slices.Grow(r.Times, len(points)), slices.Grow(r.Values, len(points))
 		for _, p := range points {
 			r.Times, r.Values = append(r.Times, p.at), append(r.Values, p.statistic(q.Stat.Stat))
+		}
+		if !c.Work.Fits(answer.Size(&r)) {
+			return nil, errNoRoom
 		}
 		out.Results, room = append(out.Results, r), room-len(points)
 	}

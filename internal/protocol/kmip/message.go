@@ -42,6 +42,7 @@ type message struct {
 	room  int  // for the items that are not answered yet
 	// placeholder is the identifier that items without one mean.
 	placeholder string
+	wanted      context.Context // ends when the client has gone
 
 	answered ttlv.Writer // the items before the current one
 	at       int         // the current one
@@ -103,19 +104,30 @@ func (m *message) serve(invalid error) {
 	m.client.UserAgent = fmt.Sprintf("KMIP/1.%d", m.minor)
 	for !m.ended {
 		m.reason, m.again = 0, false
-		if m.cfg.Pipeline.Serve(m.life, m.client, m); m.again {
+		m.cfg.Pipeline.Serve(m.wanted, m.client, m)
+		if !m.ended && m.reason != 0 && m.wanted.Err() != nil {
+			m.broken = true
+			return
+		}
+		if m.again {
 			time.Sleep(100 * time.Millisecond)
 		}
 	}
 }
 
 // Read implements pipeline.Protocol. The connection has read the message, which outlives its items.
-func (m *message) Read(*pipeline.Request) error { return m.invalid }
+func (m *message) Read(r *pipeline.Request) error {
+	if m.invalid != nil {
+		return m.invalid
+	}
+	return r.ReserveInput(m.items[m.at].Value)
+}
 
 // Decode implements pipeline.Protocol.
 func (m *message) Decode(_ context.Context, r *pipeline.Request) (pipeline.Operation, error) {
 	item := m.items[m.at]
 	c := &call{message: m, item: item, in: item.Get(tagRequestPayload), op: operationOf(item.Get(tagOperation).Int())}
+	c.out.Memory = r
 	r.Name, r.Label = c.op.name, "kmip:"+c.op.name
 	return c, nil
 }
@@ -131,7 +143,7 @@ func (m *message) Authenticate(_ context.Context, r *pipeline.Request) (*region.
 
 // Translate implements pipeline.Protocol.
 func (m *message) Translate(_ *pipeline.Request, err error) (o pipeline.Outcome) {
-	m.again = errors.Is(err, pipeline.ErrNoState) && time.Now().Before(m.until) && m.life.Err() == nil
+	m.again = errors.Is(err, pipeline.ErrNoState) && time.Now().Before(m.until) && m.wanted.Err() == nil
 	m.reason, o = translate(err)
 	return o
 }
@@ -142,6 +154,10 @@ func (m *message) Encode(r *pipeline.Request, buf []byte) []byte {
 		return buf
 	}
 	w, failed := &ttlv.Writer{B: buf}, r.Outcome.Err != nil
+	if !failed { // an error must always find room
+		w.Memory = r
+		w.Grow(responseFrame + len(m.answered.B) + r.Output.(*call).size() + itemFrame)
+	}
 	item := func() {
 		w.Add(m.items[m.at].Get(tagOperation), m.items[m.at].Get(tagUniqueBatchItemID))
 		if failed {

@@ -10,6 +10,7 @@ import (
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/internal/service/secrets"
 	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/fault"
 )
 
 // eventSource is that of the audit records.
@@ -161,9 +162,17 @@ func (c *call) Perform(ctx context.Context, r *pipeline.Request) (any, error) {
 	return c, c.fits()
 }
 
-// fits refuses an answer that is too large.
+// size is that of the item in the response.
+func (c *call) size() int {
+	return itemFrame + len(c.out.B) + len(c.item.Get(tagUniqueBatchItemID).Value)
+}
+
+// fits refuses an answer that is too large, or for which there was no memory.
 func (c *call) fits() error {
-	if itemFrame+len(c.out.B)+len(c.item.Get(tagUniqueBatchItemID).Value) > c.room {
+	if c.out.Refused() {
+		return fault.Unavailable(pipeline.ErrCrowded)
+	}
+	if c.size() > c.room {
 		return fail(responseTooLarge, "The answer exceeds the Maximum Response Size or the server's limit. Ask for less.")
 	}
 	return nil

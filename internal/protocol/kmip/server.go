@@ -25,6 +25,7 @@ import (
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/cluster/places"
 	"github.com/trentkms/trent/internal/base/clientcert"
+	"github.com/trentkms/trent/internal/base/handshake"
 	"github.com/trentkms/trent/internal/protocol/kmip/ttlv"
 	"github.com/trentkms/trent/internal/request/authn"
 	"github.com/trentkms/trent/internal/request/pipeline"
@@ -39,6 +40,9 @@ const (
 	readTimeout      = 20 * time.Second
 	writeTimeout     = 60 * time.Second
 	lingerTimeout    = time.Second
+	// watchAfter is how long a message takes before the server looks whether its client is still
+	// there.
+	watchAfter = 100 * time.Millisecond
 )
 
 // Config is what a Server is made of.
@@ -59,7 +63,7 @@ type Config struct {
 // Server serves one listener.
 type Server struct {
 	cfg    Config
-	tls    *tls.Config
+	tls    *handshake.Server
 	logged throttle.Sampler
 	life   context.Context // ends with Close
 	end    context.CancelFunc
@@ -78,7 +82,7 @@ type helloKey struct{}
 func NewServer(cfg Config) *Server {
 	s := &Server{cfg: cfg, busy: map[net.Conn]bool{}}
 	s.life, s.end = context.WithCancel(context.Background())
-	s.tls = &tls.Config{
+	s.tls = handshake.NewServer(&tls.Config{
 		MinVersion: max(cfg.MinVersion, tls.VersionTLS12), GetCertificate: cfg.Certificate, //nolint:gosec // at least 1.2
 		// The handshake shows that the client has the certificate's key. Whose it is, each request finds out.
 		ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
@@ -86,7 +90,7 @@ func NewServer(cfg Config) *Server {
 			*hello.Context().Value(helloKey{}).(**tls.ClientHelloInfo) = hello
 			return nil, nil
 		},
-	}
+	})
 	return s
 }
 
@@ -197,7 +201,7 @@ type conn struct {
 }
 
 func (s *Server) serve(raw net.Conn) {
-	c := &conn{Server: s, wire: tls.Server(raw, s.tls)}
+	c := &conn{Server: s, wire: s.tls.Conn(raw)}
 	defer func() {
 		if p := recover(); p != nil { // as in net/http, it ends only the connection
 			s.cfg.Logger.Error("KMIP: panic", "panic", p, "stack", string(debug.Stack()))
@@ -223,7 +227,7 @@ func (s *Server) serve(raw net.Conn) {
 }
 
 // exchange reads and answers one message, and reports whether another may follow.
-func (c *conn) exchange(raw net.Conn, in io.Reader) bool {
+func (c *conn) exchange(raw net.Conn, in *bufio.Reader) bool {
 	var request ttlv.Writer
 	defer request.Wipe()
 	_ = c.wire.SetReadDeadline(time.Now().Add(readTimeout))
@@ -236,7 +240,10 @@ func (c *conn) exchange(raw net.Conn, in io.Reader) bool {
 	if err == nil {
 		err = m.open(request.B)
 	}
+	var unwatch func()
+	m.wanted, unwatch = c.watch(in)
 	m.serve(err)
+	unwatch()
 	if !c.mark(raw, false) || c.broken || c.cfg.Draining() {
 		return false
 	}
@@ -248,6 +255,27 @@ func (c *conn) exchange(raw net.Conn, in io.Reader) bool {
 		return false
 	}
 	return true
+}
+
+// watch returns a context that ends when the client has gone. stop must be called before in is read
+// again.
+func (c *conn) watch(in *bufio.Reader) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(c.life)
+	_ = c.wire.SetReadDeadline(time.Time{}) // a failure shows in the read
+	watched := make(chan struct{})
+	timer := time.AfterFunc(watchAfter, func() {
+		defer close(watched)
+		if _, err := in.Peek(1); err != nil {
+			cancel()
+		}
+	})
+	return ctx, func() {
+		if !timer.Stop() {
+			_ = c.wire.SetReadDeadline(time.Unix(1, 0)) // ends the read, and leaves the connection whole
+			<-watched
+		}
+		cancel()
+	}
 }
 
 func (c *conn) handshake() bool {

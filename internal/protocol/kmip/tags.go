@@ -125,8 +125,8 @@ func checkTypes(it ttlv.Item) error {
 	if want := typeOf(it.Tag); want != 0 && it.Type != want {
 		return fail(invalidMessage, "Item %06X has the type %d instead of %d.", it.Tag, it.Type, want)
 	}
-	for member := range it.Members() {
-		if err := checkTypes(member); err != nil {
+	for rest := it; rest.Type == ttlv.Structure && len(rest.Value) > 0; { // an iterator would allocate
+		if err := checkTypes(rest.Next()); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/trentkms/trent/api/jsonapi"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/answer"
 	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
@@ -140,15 +141,15 @@ func (name resources) get(_ context.Context, c *region.Call, in *getResourcesInp
 			out.Token = encodeToken(after)
 			break
 		}
-		m, size := mapping{ARN: name(k)}, 0
+		m := mapping{ARN: name(k)}
 		for _, t := range k.Tags {
-			m.Tags, size = append(m.Tags, tag{t.Key, t.Value}), size+len(t.Key)+len(t.Value)+len(`{"Key":"","Value":""},`)
+			m.Tags = append(m.Tags, tag{t.Key, t.Value})
 		}
-		if !c.Work.Fits(size+len(m.ARN)) && len(out.Mappings) > 0 {
+		if !answer.Add(c.Work, &out.Mappings, m) {
 			out.Token = encodeToken(after)
 			break
 		}
-		out.Mappings, after = append(out.Mappings, m), k.ID
+		after = k.ID
 	}
 	return out, nil
 }

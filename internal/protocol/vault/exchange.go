@@ -12,6 +12,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/answer"
 	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/internal/service/secrets"
@@ -25,6 +26,8 @@ const (
 	maxDiscarded = 32 << 20
 	// longBody is the size from which on a request takes turns with the expensive work of others.
 	longBody = 64 << 10
+	// envelopeBytes is room for what an answer has beside its data.
+	envelopeBytes = 1 << 10
 )
 
 // exchange is one request, as a protocol and as an operation of the pipeline.
@@ -283,11 +286,10 @@ func (x *exchange) Encode(r *pipeline.Request, buf []byte) []byte {
 	default:
 		return appendJSON(buf, object{"errors": errorsOf(o)})
 	}
-	size := 1 << 10
-	for _, b := range x.secrets {
-		size += len(b)
+	buf, fits := answer.Grow(r, buf, envelopeBytes+answer.Size(x.data)) // append would not wipe what it outgrows
+	if !fits {
+		return buf
 	}
-	buf = slices.Grow(buf, size) // a buffer that is outgrown is not wiped
 	if x.http == nil {
 		return appendJSON(buf, x.data)
 	}

@@ -13,7 +13,11 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/internal/base/answer"
+	"github.com/trentkms/trent/internal/base/values"
+	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/fault"
 )
 
 // object is a JSON object of an answer.
@@ -64,6 +68,46 @@ func appendList[T any](b []byte, list []T) []byte {
 	return append(b, ']')
 }
 
+// collection is a list or an object of an answer that has any number of members. These are encoded
+// as they come, into memory that is reserved as it grows.
+type collection struct {
+	of   *exchange
+	text []byte
+}
+
+// collect begins a collection with its opening bracket.
+func (x *exchange) collect(bracket byte) *collection { return &collection{x, []byte{bracket}} }
+
+// add appends a member, which is the parts one after the other.
+func (c *collection) add(parts ...[]byte) error {
+	size := len(",]")
+	for _, part := range parts {
+		size += len(part)
+	}
+	var fits bool
+	c.text, fits = answer.Grow(c.of.r, c.text, size)
+	if !fits {
+		return fault.Unavailable(pipeline.ErrCrowded)
+	}
+	if len(c.text) > 1 {
+		c.text = append(c.text, ',')
+	}
+	for _, part := range parts {
+		c.text = append(c.text, part...)
+	}
+	return nil
+}
+
+// close ends a collection with its closing bracket.
+func (c *collection) close(bracket byte) json.RawMessage {
+	text := append(c.text, bracket) //nolint:gocritic // add has left room
+	c.text = nil
+	return c.of.keep(text)
+}
+
+// wipe overwrites a collection that was not closed.
+func (c *collection) wipe() { clear(c.text) }
+
 // timeOf is a time of the state as Vault writes it, "" for none.
 func timeOf(millis int64) string {
 	if millis == 0 {
@@ -71,9 +115,6 @@ func timeOf(millis int64) string {
 	}
 	return region.Millis(millis).Format(time.RFC3339Nano)
 }
-
-// maxCommas bounds the values of a body, and with them the memory that parsing takes.
-const maxCommas = 1 << 16
 
 // params are the members of a JSON object. As in Vault, numbers and truth values may come as strings, which
 // is how its command sends them. The first mistake is kept for err.
@@ -86,8 +127,8 @@ type params struct {
 
 func parseParams(text []byte, wipe *[][]byte) (params, error) {
 	p := params{wipe: wipe}
-	if bytes.Count(text, []byte{','}) > maxCommas {
-		return p, invalid("the request has more than %d values", maxCommas)
+	if err := values.CheckJSON(text); err != nil {
+		return p, invalid("the request has more than %d values", values.Max)
 	}
 	var err error
 	if len(bytes.TrimSpace(text)) > 0 {

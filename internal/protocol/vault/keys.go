@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/answer"
 	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
@@ -124,11 +125,9 @@ func listKeys(x *exchange) (plan, error) {
 	return plan{do: func(context.Context, any) (any, error) {
 		var names []string
 		for a := range c.State.Aliases(c.Caller.Account, "") {
-			if !c.Work.Spend(16) || !c.Work.Fits(len(a.Name)) {
+			name := strings.ReplaceAll(strings.TrimPrefix(a.Name, "alias/"), "/", ".")
+			if !c.Work.Spend(16) || KeyAlias(name) == a.Name && !answer.Add(c.Work, &names, name) {
 				return nil, fault.New(fault.LimitExceededException, "The account has too many keys for one list. KMS's ListAliases has pages.")
-			}
-			if name := strings.ReplaceAll(strings.TrimPrefix(a.Name, "alias/"), "/", "."); KeyAlias(name) == a.Name {
-				names = append(names, name)
 			}
 		}
 		slices.Sort(names)

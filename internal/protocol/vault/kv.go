@@ -104,14 +104,19 @@ func customMetadata(s *fsm.Secret) any {
 	return custom
 }
 
-func showVersion(v *fsm.SecretVersion) object {
-	return object{"created_time": timeOf(v.CreatedAt), "deletion_time": timeOf(v.DeletedAt), "destroyed": v.EraseAt != 0}
+// appendVersion appends a member of "versions". A secret can have 10,000, so it makes no object.
+func appendVersion(b []byte, v *fsm.SecretVersion) []byte {
+	b = strconv.AppendInt(append(b, '"'), v.Number, 10)
+	b = audit.AppendString(append(b, `":{"created_time":`...), timeOf(v.CreatedAt))
+	b = audit.AppendString(append(b, `,"deletion_time":`...), timeOf(v.DeletedAt))
+	return append(strconv.AppendBool(append(b, `,"destroyed":`...), v.EraseAt != 0), '}')
 }
 
 func versionMetadata(s *fsm.Secret, v *fsm.SecretVersion) object {
-	m := showVersion(v)
-	m["version"], m["custom_metadata"] = v.Number, customMetadata(s)
-	return m
+	return object{
+		"version": v.Number, "custom_metadata": customMetadata(s),
+		"created_time": timeOf(v.CreatedAt), "deletion_time": timeOf(v.DeletedAt), "destroyed": v.EraseAt != 0,
+	}
 }
 
 func isObject(text []byte) bool {
@@ -218,13 +223,17 @@ func markVersions(a secrets.Action, mark marking, current bool) func(*exchange) 
 
 func readMetadata(x *exchange) (plan, error) {
 	return x.onSecret(secrets.DescribeSecret, false, func(_ context.Context, k *secrets.Keyring, s *fsm.Secret) (any, error) {
-		versions := object{}
+		versions := x.collect('{')
+		var member []byte
 		for v := range k.Versions(s) {
-			versions[strconv.FormatInt(v.Number, 10)] = showVersion(v)
+			member = appendVersion(member[:0], v)
+			if err := versions.add(member); err != nil {
+				return nil, err
+			}
 		}
 		return object{
 			"current_version": s.Current, "oldest_version": 0, "max_versions": 0, "delete_version_after": "0s",
-			"cas_required": secrets.CASRequired(s), "custom_metadata": customMetadata(s), "versions": versions,
+			"cas_required": secrets.CASRequired(s), "custom_metadata": customMetadata(s), "versions": versions.close('}'),
 			"created_time": timeOf(s.CreatedAt), "updated_time": timeOf(s.UpdatedAt),
 		}, nil
 	})

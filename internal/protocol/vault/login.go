@@ -14,6 +14,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/values"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/iam"
@@ -59,6 +60,9 @@ type credentials struct {
 func (x *exchange) decodeLogin() error {
 	if len(x.r.Body) > maxLoginBody {
 		return invalid("a login has at most %d bytes", maxLoginBody)
+	}
+	if budget := values.For(len(x.r.Body)); !budget.Take(values.InJSON(x.r.Body), values.Bytes) {
+		return invalid("%v", values.ErrTooMany)
 	}
 	if err := x.readParams(); err != nil {
 		return err

@@ -1,7 +1,6 @@
 package vault
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"maps"
@@ -68,20 +67,19 @@ func (x *exchange) batch(item route) (plan, error) {
 		return plan{}, invalid("partial_failure_response_code is a status from 200 to 599, other than 404")
 	}
 	return plan{parts: true, do: func(ctx context.Context, _ any) (any, error) {
-		results, failed := make([]any, len(items)), 0
-		for i, text := range items {
+		results, failed := x.collect('['), 0
+		defer results.wipe()
+		for _, text := range items {
 			reference, data, err := x.batchItem(ctx, item, shared, text)
 			if err == nil { // the data is an object with members
-				head := append(appendJSON([]byte(`{"reference":`), reference), ',')
-				results[i] = json.RawMessage(x.keep(bytes.Join([][]byte{head, data[1:]}, nil)))
-				continue
+				err = results.add(appendJSON([]byte(`{"reference":`), reference), []byte{','}, data[1:])
+			} else if o := outcomeOf(err); o.Status == http.StatusBadRequest { // a refusal or an outage is no fault of one item
+				err = results.add(appendJSON(nil, object{"reference": reference, "error": errorsOf(&o)[0]}))
+				failed++
 			}
-			o := outcomeOf(err)
-			if o.Status != http.StatusBadRequest { // a refusal or an outage is no fault of one item
+			if err != nil {
 				return nil, err
 			}
-			results[i] = object{"reference": reference, "error": errorsOf(&o)[0]}
-			failed++
 		}
 		if failed > 0 {
 			x.status = http.StatusBadRequest
@@ -89,7 +87,7 @@ func (x *exchange) batch(item route) (plan, error) {
 		if failed > 0 && failed < len(items) && partial != 0 {
 			x.status = int(partial)
 		}
-		return object{"batch_results": results}, nil
+		return object{"batch_results": results.close(']')}, nil
 	}}, nil
 }
 

@@ -25,7 +25,6 @@ import (
 	"net/http"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	"github.com/trentkms/trent/api/throttle"
@@ -246,26 +245,14 @@ func (r *Request) fail(err error) {
 	}
 }
 
-// respond counts the request and sends its response. A large one takes memory until the client has read it;
-// without room for it, it is lost like one on a broken connection, and the client is told to try again.
+// respond counts the request and sends its response.
 func (r *Request) respond() {
 	buf := responseBuffers.get()
 	defer responseBuffers.wipe(buf)
 	if r.Outcome.Err == nil && r.response.bytes > 0 && r.slot != nil {
 		_ = r.work.Expensive() // a large page; it was performed and recorded, so it is sent in any case
 	}
-	if r.Outcome.Err == nil {
-		*buf = slices.Grow(*buf, r.response.bytes) // growing by steps would leave four times as much garbage
-	}
-	*buf = r.protocol.Encode(r, *buf)
-	if len(*buf) > largeResponse && !r.reserve(cap(*buf)) {
-		clear(*buf)
-		r.fail(r.shed("responses", ErrCrowded))
-		*buf = r.protocol.Encode(r, nil)
-	}
-	if r.Outcome.Err != nil && len(*buf) <= largeResponse {
-		r.unreserve()
-	}
+	*buf = r.encode(*buf)
 	r.conclude(len(*buf))
 	r.protocol.Send(r, *buf)
 }

@@ -118,7 +118,7 @@ func TestNetworksShare(t *testing.T) {
 		want int
 	}{
 		"arrive":   {(*Request).arrive, 100},
-		"ReadBody": {func(r *Request) error { return r.ReadBody(strings.NewReader(body), len(body)) }, 82},
+		"ReadBody": {func(r *Request) error { return r.ReadBody(strings.NewReader(body), len(body)) }, 41}, // with its input
 	} {
 		var held []*Request
 		take := func(addr string) bool {

@@ -25,7 +25,8 @@ type Protocol interface {
 	// Translate puts an error of any step into the protocol's words.
 	Translate(r *Request, err error) Outcome
 	// Encode appends the response to buf: the error of r.Outcome if there is one, else r.Output. It is called
-	// again with an error if there is no room for the response.
+	// again with an error if there is no room for the response. buf has room for r.Output; a protocol
+	// that answers with something else grows buf by answer.Grow.
 	Encode(r *Request, buf []byte) []byte
 	// Send writes the response, and must not keep it. The request has no slot, body, call or output any more.
 	Send(r *Request, response []byte)

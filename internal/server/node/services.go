@@ -26,3 +26,6 @@ func (n *Node) services() []*jsonapi.API {
 	return append(n.auditAPIs(), servicequotas.API(quotas), tagging.API(n.service.KeyARN), metrics.API(),
 		consolesession.API(n.service), enrolment.API(n.service, n.clientListener))
 }
+
+// Services returns the tables of the services beside KMS, IAM and STS.
+func (n *Node) Services() []*jsonapi.API { return n.services() }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/answer"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/shape"
 )
@@ -54,15 +55,13 @@ func ListKeyInventory(svc *region.Service, _ context.Context, c *region.Call, in
 	for k := range c.State.Keys(s.account, last) {
 		if out.Truncated = len(out.Keys) == int(in.Limit.Or(100)); !out.Truncated {
 			entry := s.entryOf(k)
-			fits := c.Work.Fits(entry.size())
-			if out.Truncated = len(out.Keys) > 0 && (s.spent() || !fits); !out.Truncated {
-				out.Keys, last = append(out.Keys, entry), k.ID
-			}
+			out.Truncated = len(out.Keys) > 0 && s.spent() || !answer.Add(c.Work, &out.Keys, entry)
 		}
 		if out.Truncated {
 			out.NextMarker = shape.Some(c.SealMarker("", last))
 			break
 		}
+		last = k.ID
 	}
 	return out, s.failure()
 }
@@ -127,19 +126,4 @@ func (s *study) outsideAccess() (level string, names []string) {
 		return "Unknown", names
 	}
 	return outsideLevels[widest], slices.Compact(names)
-}
-
-// size is about how many bytes the entry takes in an answer.
-func (e *KeyEntry) size() int {
-	n := 2 * region.ItemBytes
-	if m := e.KeyMetadata; m != nil {
-		n += len(m.Description)
-	}
-	for _, name := range slices.Concat(e.AliasNames, e.Outsiders) {
-		n += 3 + len(name)
-	}
-	for _, t := range e.Tags {
-		n += 32 + len(t.TagKey) + len(t.TagValue)
-	}
-	return n
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/trentkms/trent/api/facts"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/answer"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
 	"github.com/trentkms/trent/region/policy"
@@ -230,7 +231,7 @@ func fill[Row any](s *study, in Paging, filter, only string, row func(*party) (R
 		if !page.Truncated {
 			s.size = 0
 			r, shown := row(p)
-			full := shown && !s.call.Work.Fits(s.size+region.ItemBytes)
+			full := shown && !s.call.Work.Fits(answer.Size(&r))
 			page.Truncated = s.spent() || full
 			if !page.Truncated || last == after {
 				if last = place; shown {

@@ -62,6 +62,9 @@ func (b *Backend) Handler() http.Handler {
 				w.WriteHeader(errkind.Status(err))
 				out = AdminError{err.Error()}
 			}
+			if response, ok := w.(*Response); ok && err == nil && !response.reserve(out) {
+				return
+			}
 			_ = json.NewEncoder(w).Encode(out)
 		})
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/base/effect"
+	"github.com/trentkms/trent/internal/base/values"
 )
 
 const (
@@ -69,6 +70,9 @@ func (o *Operation) ReadOnly() bool {
 	}
 	return o.Effects == effect.ReadsMetadata || o.Effects == 0 && strings.HasPrefix(o.Pattern, "GET ")
 }
+
+// Input is the type of the request.
+func (o *Operation) Input() reflect.Type { return o.request }
 
 // NeedsNamed reports whether no policy can allow a request.
 func (o *Operation) NeedsNamed(path string, body []byte, st *fsm.State) bool {
@@ -132,7 +136,7 @@ func always[Request any](Request) bool { return true }
 // unreadableOr fails closed: what cannot be read is refused either way.
 func unreadableOr[Request any](body []byte, is func(Request) bool) bool {
 	var in Request
-	return json.Unmarshal(body, &in) != nil || is(in)
+	return values.CheckJSON(body) != nil || json.Unmarshal(body, &in) != nil || is(in)
 }
 
 func (r Row[Request, Response]) escalatesIf(is func(path string, body []byte, st *fsm.State) bool) Row[Request, Response] {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/internal/base/errkind"
+	"github.com/trentkms/trent/internal/base/values"
 )
 
 // Transport carries requests to a node, over its admin socket or signed to a listener.
@@ -90,6 +91,9 @@ func unreadable(cause error) error {
 
 // decode is the reverse of encode. It returns a pointer to the request.
 func (o *Operation) decode(u *url.URL, body []byte) (any, error) {
+	if err := values.CheckJSON(body); err != nil {
+		return nil, unreadable(err)
+	}
 	in := reflect.New(o.request)
 	params, hasBody := o.params()
 	into := in.Interface()

@@ -57,7 +57,7 @@ type Response struct {
 	http.ResponseWriter
 	r     *pipeline.Request
 	begun bool
-	mute  bool // the record could not be written
+	mute  bool // the response is withheld
 }
 
 // Perform lets a handler serve q with the body that r has read. The handler streams its response,
@@ -111,8 +111,23 @@ func (a *Response) WriteHeader(status int) {
 		a.ResponseWriter.WriteHeader(status)
 		return
 	}
+	a.withhold("the audit log cannot be written")
+}
+
+// reserve reports whether there is memory to encode an output. If not, it has answered.
+func (a *Response) reserve(output any) bool {
+	if a.r.ReserveOutput(output) {
+		return true
+	}
+	a.begun, a.mute = true, true
+	_ = a.r.Audit() // the response is withheld either way
+	a.withhold("the node has no memory for the answer now")
+	return false
+}
+
+func (a *Response) withhold(why string) {
 	a.r.Outcome = pipeline.Outcome{Status: http.StatusServiceUnavailable, Code: "503"}
-	a.fail(http.StatusServiceUnavailable, AppendError(nil, "the audit log cannot be written; the request was performed anyway"))
+	a.fail(http.StatusServiceUnavailable, AppendError(nil, why+"; the request was performed anyway"))
 }
 
 // Unwrap is for http.ResponseController, which sets deadlines.

@@ -22,6 +22,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/answer"
 	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/arn"
@@ -333,15 +334,17 @@ func (k *Keyring) Children(prefix string) ([]string, error) {
 		more = false
 		for s := range k.call.State.SecretsByID(k.ref(), prefix, start) {
 			child, _, folder := strings.Cut(s.ID[len(prefix):], "/")
-			if !k.call.Work.Spend(stepsPerSecret) || !k.call.Work.Fits(len(child)+4) {
+			name := child
+			if folder {
+				name += "/"
+			}
+			if !k.call.Work.Spend(stepsPerSecret) || !answer.Add(k.call.Work, &children, name) {
 				return nil, tooMany()
 			}
 			if folder {
-				children = append(children, child+"/")
 				start, more = prefix+child+"0", true // "0" follows "/": the rest of the folder is skipped
 				break
 			}
-			children = append(children, child)
 		}
 	}
 	return children, nil

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"io"
 	"iter"
+
+	"github.com/trentkms/trent/internal/base/answer"
 )
 
 // Tag says what an item means. It has 24 bits.
@@ -123,6 +125,12 @@ func (it Item) Members() iter.Seq[Item] {
 	}
 }
 
+// Next takes the first member off a structure. It returns the zero Item if there is none.
+func (it *Item) Next() (member Item) {
+	member, it.Value, _ = cut(it.Value)
+	return member
+}
+
 // All yields the members that have a tag.
 func (it Item) All(tag Tag) iter.Seq[Item] {
 	return func(yield func(Item) bool) {
@@ -178,31 +186,41 @@ func Struct(tag Tag, members ...Item) Item {
 }
 
 // Writer appends items to B. Whenever B has to move, the old memory is wiped.
-type Writer struct{ B []byte }
+type Writer struct {
+	B []byte
+	// Memory, if not nil, is asked before B grows. Once it has refused, nothing more is written.
+	Memory  answer.Memory
+	refused bool
+}
 
-func (w *Writer) grow(n int) {
-	if cap(w.B)-len(w.B) < n {
-		moved := append(make([]byte, 0, max(2*cap(w.B), len(w.B)+n, 64)), w.B...)
-		clear(w.B)
-		w.B = moved
+// Refused reports whether B is incomplete for lack of memory.
+func (w *Writer) Refused() bool { return w.refused }
+
+// Grow makes room for n more bytes, and reports whether there is.
+func (w *Writer) Grow(n int) bool {
+	if !w.refused {
+		var ok bool
+		w.B, ok = answer.Grow(w.Memory, w.B, n)
+		w.refused = !ok
 	}
+	return !w.refused
 }
 
 // Raw appends items that are encoded already.
 func (w *Writer) Raw(b []byte) {
-	w.grow(len(b))
-	w.B = append(w.B, b...)
+	if w.Grow(len(b)) {
+		w.B = append(w.B, b...)
+	}
 }
 
 // Add appends the items that are present.
 func (w *Writer) Add(items ...Item) {
 	var zeros [7]byte
 	for _, it := range items {
-		if !it.Present() {
+		n := len(it.Value)
+		if !it.Present() || !w.Grow(headerSize+padded(n)) {
 			continue
 		}
-		n := len(it.Value)
-		w.grow(headerSize + padded(n))
 		w.B = binary.BigEndian.AppendUint32(w.B, uint32(it.Tag)<<8|uint32(it.Type))
 		w.B = binary.BigEndian.AppendUint32(w.B, uint32(n)) //nolint:gosec // far below 4 GiB
 		w.B = append(append(w.B, it.Value...), zeros[:padded(n)-n]...)
@@ -214,20 +232,23 @@ func (w *Writer) Struct(tag Tag, fill func()) {
 	w.Add(Item{Tag: tag, Type: Structure})
 	start := len(w.B)
 	fill()
+	if w.refused {
+		return
+	}
 	binary.BigEndian.PutUint32(w.B[start-4:], uint32(len(w.B)-start)) //nolint:gosec // far below 4 GiB
 }
 
 // Wipe overwrites what was written, and begins anew.
 func (w *Writer) Wipe() {
 	clear(w.B)
-	w.B = w.B[:0]
+	w.B, w.refused = w.B[:0], false
 }
 
 // ErrFraming is for a stream on which the next message cannot be found.
 var ErrFraming = errors.New("no message of KMIP in TTLV")
 
 // Read appends the next structure of a stream to w. It must have the tag, and at most limit bytes.
-// Memory is taken as bytes arrive, not as they are announced.
+// Memory is taken as bytes arrive, not as they are announced. w must have no Memory.
 func (w *Writer) Read(from io.Reader, tag Tag, limit int) error {
 	var header [headerSize]byte
 	if _, err := io.ReadFull(from, header[:]); err != nil {
@@ -243,7 +264,7 @@ func (w *Writer) Read(from io.Reader, tag Tag, limit int) error {
 	w.Raw(header[:])
 	for left := int(size); left > 0; {
 		n := min(left, max(len(w.B), 4<<10))
-		w.grow(n)
+		w.Grow(n)
 		w.B = w.B[:len(w.B)+n]
 		if _, err := io.ReadFull(from, w.B[len(w.B)-n:]); err != nil {
 			return err

@@ -1,0 +1,12 @@
+package vault
+
+// Routes returns the rows of all tables, each as its table and its key.
+func Routes() []string {
+	all := []string{"mount", "login"}
+	for table, routes := range map[string]map[string]route{"transit": transitRoutes, "key": keyRoutes, "kv": kvRoutes, "token": tokenRoutes} {
+		for key := range routes {
+			all = append(all, table+" "+key)
+		}
+	}
+	return all
+}
