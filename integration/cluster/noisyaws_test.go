@@ -21,7 +21,7 @@ import (
 
 // awsProtocol is the KMS API with IAM, STS and the services beside them.
 var awsProtocol = protocol{calls: quietCalls, noises: func(n *neighbours) []noise {
-	return slices.Concat(loudNoises(n), serviceNoises(n), anonymousNoises(n))
+	return slices.Concat(loudNoises(n), serviceNoises(n), anonymousNoises(n), denseNoises(n))
 }}
 
 func quietCalls(n *neighbours) []call {

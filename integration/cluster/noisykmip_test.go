@@ -33,9 +33,8 @@ func kmipNoises(n *neighbours) []noise {
 	handshakes := *c
 	handshakes.idle = nil
 	idle := n.caller(anonymousAddress, sigv4.Credentials{})
-	return []noise{
+	return append(largeKMIPNoises(n, c, stranger), []noise{
 		{"KMIP: batches", 32, c.always(kmipMessage(64, kmipGet, id))},
-		{"KMIP: searches", 8, c.always(kmipMessage(1, kmipLocate))},
 		{"KMIP: new keys", 8, c.always(kmipMessage(1, kmipCreate, kmipAES...))},
 		{"KMIP: RSA key pairs", 8, c.always(kmipMessage(1, kmipCreateKeyPair, pair))},
 		{"KMIP: handshakes", 32, handshakes.always(kmipMessage(1, kmipGet, id))},
@@ -43,7 +42,7 @@ func kmipNoises(n *neighbours) []noise {
 		{"anonymous: idle KMIP connections", 1000, func(ctx context.Context, p *process, _ int) string {
 			return idle.stall(ctx, n.address(p, "kmip"), nil)
 		}},
-	}
+	}...)
 }
 
 // Operations and tags, from section 9.1.3 of KMIP 1.4.

@@ -33,7 +33,7 @@ func vaultNoises(n *neighbours) []noise {
 	c.must("db/data/key", secret)
 	c.must("transit/keys/key", `{}`)
 	unread := []byte(strings.Repeat("GET /v1/db/data/key HTTP/1.1\r\nHost: node\r\nX-Vault-Token: "+c.token+"\r\n\r\n", 8))
-	return []noise{
+	return append(largeVaultNoises(n, c), []noise{
 		{"Vault: batches", 8, c.always("transit/encrypt/key", `{"batch_input":[`+strings.Repeat(`{"plaintext":"eA=="},`, 999)+`{"plaintext":""}]}`)},
 		{"Vault: large plaintexts", 4, c.always("transit/encrypt/key", `{"plaintext":"`+strings.Repeat("eHh4", 1000<<10)+`"}`)},
 		{"Vault: large secrets", 32, c.always("db/data/key", "")},
@@ -42,7 +42,7 @@ func vaultNoises(n *neighbours) []noise {
 			return c.http.stall(ctx, n.address(p, "vault"), unread)
 		}},
 		{"anonymous: Vault tokens", 100, forger.always("db/data/key", "")},
-	}
+	}...)
 }
 
 type vaultClient struct {
