@@ -43,6 +43,7 @@ type lab struct {
 	log    []*raft.Log
 	nodes  []*member
 	base   *fsm.State
+	ahead  atomic.Int64 // of region time, a time.Duration
 }
 
 func run(t *testing.T, test func(*lab)) {
@@ -118,7 +119,7 @@ func (m *member) View(context.Context) (*fsm.State, error) {
 	return m.machine.State(), nil
 }
 
-func (m *member) Now() time.Time { return time.Now() }
+func (l *lab) Now() time.Time { return time.Now().Add(time.Duration(l.ahead.Load())) }
 
 // fileKey stands for the domain key: it binds a file's key to its header.
 func fileKey(binding, key []byte) ([]byte, error) {

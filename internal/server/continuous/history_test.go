@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -29,12 +30,13 @@ import (
 // in the target, nil before the first.
 type history struct {
 	*lab
-	random    *rand.Rand
-	leader    *fsm.FSM
-	states    map[uint64]*fsm.State // after each entry
-	replicas  []*replica
-	outage    atomic.Int64
-	destroyed bool
+	random     *rand.Rand
+	leader     *fsm.FSM
+	states     map[uint64]*fsm.State // after each entry
+	replicas   []*replica
+	outage     atomic.Int64
+	destroyed  bool
+	committing sync.Mutex // nodes commit too
 }
 
 // The conditions of the target.
@@ -107,9 +109,12 @@ func (h *history) resume(st *fsm.State, applied func(uint64, *raft.Log)) *fsm.FS
 // commit appends changes. The indexes between them are those of elections, which Raft keeps to
 // itself.
 func (h *history) commit(bodies ...fsm.Body) {
+	h.committing.Lock()
+	defer h.committing.Unlock()
 	for _, body := range bodies {
-		entry := &raft.Log{Index: h.leader.State().Index() + 1 + h.random.Uint64N(2), Type: raft.LogCommand, AppendedAt: time.Now()}
-		entry.Data = testutil.Must(fsm.Encode(fsm.Command{Attempt: 1, Time: time.Now().UnixMilli(), Body: body}))(h)
+		st := h.leader.State()
+		entry := &raft.Log{Index: st.Index() + 1 + h.random.Uint64N(2), Type: raft.LogCommand, AppendedAt: time.Now()}
+		entry.Data = testutil.Must(fsm.Encode(fsm.Command{Attempt: 1, Time: h.Now().UnixMilli(), Era: st.Era(), Body: body}))(h)
 		if got, _ := h.leader.Apply(entry).(fsm.Result); got.Code != fsm.OK {
 			h.Fatalf("Apply(%T) = %+v, want OK", body, got)
 		}

@@ -80,6 +80,23 @@ func (q *queue) oldestLocked() time.Time {
 	return earliest(q.lost, q.times[0])
 }
 
+// notAfter moves later times back to now.
+func (q *queue) notAfter(now time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lost = notAfter(q.lost, now)
+	for i := range q.times {
+		q.times[i] = notAfter(q.times[i], now)
+	}
+}
+
+func notAfter(t, limit time.Time) time.Time {
+	if t.After(limit) {
+		return limit
+	}
+	return t
+}
+
 // earliest returns the earliest of the times that are not zero.
 func earliest(times ...time.Time) (first time.Time) {
 	for _, t := range times {

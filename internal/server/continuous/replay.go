@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -57,8 +58,13 @@ type replay struct {
 	open    OpenFunc
 	machine *fsm.FSM
 	domains map[uint32]backup.DomainKey
-	seen    map[uint64]seenEntry // by index
+	seen    map[uint64]seenEntry // by index, those that a later segment can have too
 	chains  map[string]link      // the last segment of each
+	covers  map[string]int64     // by chain, of its last segment if that ends at Latest
+	applied int                  // entries in Latest
+	// hashAtMark is the hash of the state at the index mark, if the replay has passed through it.
+	mark       uint64
+	hashAtMark [sha256.Size]byte
 }
 
 type seenEntry struct {
@@ -78,38 +84,57 @@ func Replay(ctx context.Context, c *Catalog, snapshot *backup.Header, st *fsm.St
 	if !before(st.Now(), until) {
 		return nil, fmt.Errorf("the snapshot has changes up to %s; to stop at %s, restore an older one", stamp(time.UnixMilli(st.Now())), stamp(until))
 	}
-	r := &replay{
+	r := newReplay(c, st, until, open)
+	if err := r.run(ctx, snapshot); err != nil {
+		return nil, err
+	}
+	return &r.Replayed, nil
+}
+
+func newReplay(c *Catalog, st *fsm.State, until time.Time, open OpenFunc) *replay {
+	return &replay{
 		Replayed: Replayed{State: st, Latest: st, Covered: time.UnixMilli(st.Now()), Highest: st.Index()},
 		catalog:  c, until: until, open: open,
-		domains: map[uint32]backup.DomainKey{}, seen: map[uint64]seenEntry{}, chains: map[string]link{},
+		domains: map[uint32]backup.DomainKey{}, chains: map[string]link{}, covers: map[string]int64{},
 	}
+}
+
+func (r *replay) run(ctx context.Context, snapshot *backup.Header) error {
 	segments, err := r.list(ctx, snapshot)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	// An entry that stops the machine is also the response to it.
-	if r.machine, err = fsm.Resume(st, fsm.Options{Sink: r.record, Fatal: func(error) {}}); err != nil {
-		return nil, err
+	r.machine, err = fsm.Resume(r.Latest, fsm.Options{Sink: r.record, Fatal: func(error) {}})
+	if err != nil {
+		return err
 	}
 	r.learnDomains()
+	r.hashIfMarked()
 	for _, f := range segments {
 		if err := ctx.Err(); err != nil {
-			return nil, err
+			return err
 		}
 		if f.Header.Segment.After > r.Latest.Index() {
 			if err := r.hole(f); err != nil {
-				return nil, err
+				return err
 			}
 			break
 		}
 		if err := r.segment(ctx, f, snapshot.Index); err != nil {
-			return nil, segmentError(f.Path, err)
+			return segmentError(f.Path, err)
 		}
 	}
 	for d := range r.State.DomainKeys() {
 		r.DomainKeys = append(r.DomainKeys, r.domains[d.Version])
 	}
-	return &r.Replayed, nil
+	return nil
+}
+
+func (r *replay) hashIfMarked() {
+	if r.Latest.Index() == r.mark {
+		r.hashAtMark = fsm.Hash(r.Latest)
+	}
 }
 
 func (r *replay) note(format string, a ...any) { r.Notes = append(r.Notes, fmt.Sprintf(format, a...)) }
@@ -196,6 +221,7 @@ func (r *replay) segment(ctx context.Context, f *File, snapshot uint64) error {
 	}
 	r.chains[s.Chain] = link{f, digest}
 	at := r.Latest.Index()
+	r.forgetUpTo(s.After)
 	for i := range entries {
 		e := &entries[i]
 		now := seenEntry{e.fingerprint(), f}
@@ -209,13 +235,37 @@ func (r *replay) segment(ctx context.Context, f *File, snapshot uint64) error {
 		r.seen[e.Index] = now
 	}
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.Index <= at })
-	if err := r.apply(entries, !before(f.Header.RegionTime, r.until)); err != nil {
+	if err := r.apply(entries, f.Header.RegionTime); err != nil {
 		return err
 	}
 	r.learnDomains()
 	r.Segments++
-	r.Covered = time.UnixMilli(max(r.Covered.UnixMilli(), s.Covers, r.Latest.Now()))
+	r.cover(f.Header, len(entries) > 0)
 	return nil
+}
+
+// forgetUpTo forgets entries that no later segment has: segments come in the order of their starts.
+func (r *replay) forgetUpTo(index uint64) {
+	maps.DeleteFunc(r.seen, func(i uint64, _ seenEntry) bool { return i <= index })
+	if len(r.seen) == 0 {
+		r.seen = map[uint64]seenEntry{} // a map never shrinks
+	}
+}
+
+// cover sets Covered after a segment. Only each chain's last word on the latest state counts, since
+// an earlier one may come from a clock that was ahead.
+func (r *replay) cover(h *backup.Header, advanced bool) {
+	if advanced {
+		clear(r.covers)
+	}
+	if h.Index == r.Latest.Index() {
+		r.covers[h.Segment.Chain] = h.Segment.Covers
+	}
+	covered := r.Latest.Now()
+	for _, at := range r.covers {
+		covered = max(covered, at)
+	}
+	r.Covered = time.UnixMilli(covered)
 }
 
 // read decrypts a segment. It also returns the SHA-256 of the file.
@@ -247,11 +297,17 @@ func (r *replay) read(ctx context.Context, f *File, d *backup.DomainKey) (entrie
 	return entries, hash.Sum(nil), err
 }
 
-// apply applies entries. If until may fall among them, it looks at the state after each.
-func (r *replay) apply(entries []entry, crosses bool) error {
+// apply applies the entries of a segment that ends at a region time. If until may fall among them,
+// it looks at the state after each. State goes on again where region time is set back before until.
+func (r *replay) apply(entries []entry, ends int64) error {
 	for len(entries) > 0 {
 		n := len(entries)
-		if crosses && !r.reached {
+		if marked := slices.IndexFunc(entries, func(e entry) bool { return e.Index >= r.mark }); r.Latest.Index() < r.mark && marked >= 0 {
+			n = marked + 1
+		}
+		crosses := !r.reached && !before(ends, r.until)
+		setBack := r.reached && ends < r.Latest.Now()
+		if crosses || setBack {
 			n = 1
 		}
 		batch := make([]*raft.Log, n)
@@ -262,8 +318,12 @@ func (r *replay) apply(entries []entry, crosses bool) error {
 			return fmt.Errorf("it cannot be applied, maybe because a later version of Trent wrote it: %w", err)
 		}
 		r.Latest = r.machine.State()
-		if r.reached = r.reached || !before(r.Latest.Now(), r.until); !r.reached {
-			r.State, r.Entries, r.Later = r.Latest, r.Entries+n, nil
+		r.applied += n
+		r.hashIfMarked()
+		r.reached = !before(r.Latest.Now(), r.until)
+		if !r.reached {
+			r.State, r.Entries = r.Latest, r.applied
+			r.Later = nil
 		}
 		entries = entries[n:]
 	}

@@ -17,8 +17,10 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/trentkms/trent/cluster/backup"
+	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/fsm"
 )
 
@@ -69,6 +71,8 @@ type Shipper struct {
 	failure atomic.Pointer[Failure] // of the last upload
 	opened  time.Time
 	running sync.WaitGroup
+	// cutting and draining are locks that a context can give up waiting for.
+	cutting, draining *semaphore.Weighted
 
 	mu      sync.Mutex // held while the cursor changes
 	region  Region     // nil before Start
@@ -80,10 +84,12 @@ type Shipper struct {
 // Open reads the spool. A spool that cannot be read costs a new chain, and keeps no node from starting.
 func Open(cfg Config) *Shipper {
 	s := &Shipper{cfg: cfg, wake: make(chan struct{}, 1), wanted: make(chan struct{}, 1), opened: time.Now()}
-	s.spool.dir = cfg.Dir
+	s.cutting, s.draining = semaphore.NewWeighted(1), semaphore.NewWeighted(1)
+	s.spool.dir, s.spool.writeFile = cfg.Dir, durable.WriteFile
 	if err := s.spool.load(); err != nil {
 		cfg.Log.Error("continuous backup: the spool cannot be read, so a new chain begins", "directory", cfg.Dir, "error", err)
 	}
+	s.spool.notAfter(time.Now())
 	s.queue.done = s.spool.cursor.Last
 	return s
 }
@@ -99,19 +105,45 @@ func (s *Shipper) Start(ctx context.Context, region Region, local func() *fsm.St
 		return
 	}
 	s.region, s.local = region, local
-	s.repeat(ctx, nil, "no segment was written", func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, time.Minute)
-		defer cancel()
-		// A read round proves that its state has all that was acknowledged before it began. A node that
-		// is cut off ships what it has, and claims no time.
-		covers := region.Now().UnixMilli()
-		st, err := region.View(ctx)
-		if err != nil {
-			st, covers = local(), 0
-		}
-		return s.cut(ctx, st, covers, false)
-	})
+	s.repeat(ctx, nil, "no segment was written", func(ctx context.Context) error { return s.cutNow(ctx, false) })
 	s.repeat(ctx, s.wake, "a segment was not shipped: its changes are on this machine only", s.drain)
+}
+
+// view returns the region's state, and a time before which every acknowledged change is in it: a
+// read round proves that its state has all that was acknowledged before it began.
+func view(ctx context.Context, region Region) (*fsm.State, time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	began := region.Now()
+	st, err := region.View(ctx)
+	return st, earliest(began, region.Now()).Truncate(time.Millisecond), err // the time may have been set back
+}
+
+// cutNow is cut for the region's present state. A node that is cut off ships what it has, and
+// claims no time.
+func (s *Shipper) cutNow(ctx context.Context, all bool) error {
+	if err := s.cutting.Acquire(ctx, 1); err != nil { // cut must see the states in their order
+		return err
+	}
+	defer s.cutting.Release(1)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	st, covers, err := view(ctx, s.region)
+	if err != nil {
+		return s.cut(ctx, s.local(), 0, all)
+	}
+	return s.cut(ctx, st, covers.UnixMilli(), all)
+}
+
+// Flush ships every change that was acknowledged before the call. It comes after Start.
+func (s *Shipper) Flush(ctx context.Context) error {
+	if err := errors.Join(s.cutNow(ctx, true), s.drain(ctx)); err != nil {
+		return err
+	}
+	if c, _ := s.spool.state(); c.Gap != 0 {
+		return errors.New("a new chain waits for its snapshot")
+	}
+	return nil
 }
 
 // repeat runs a step now and then. It logs the first of a series of failures, and one each minute.
@@ -168,6 +200,7 @@ func (s *Shipper) cut(ctx context.Context, st *fsm.State, covers int64, last boo
 	if st.Region() == nil || st.ActiveDomainKey() == nil {
 		return nil
 	}
+	s.forgetFuture()
 	c, waiting := s.spool.state()
 	entries, size := s.queue.upTo(st.Index())
 	total := int64(size)
@@ -203,6 +236,15 @@ func (s *Shipper) cut(ctx context.Context, st *fsm.State, covers int64, last boo
 		signal(s.wanted)
 	}
 	return nil
+}
+
+// forgetFuture corrects the times that a clock gave while it was ahead. They would hide a backlog.
+func (s *Shipper) forgetFuture() {
+	s.queue.notAfter(time.Now())
+	s.spool.notAfter(time.Now())
+	if s.covered.Load() > s.region.Now().UnixMilli() {
+		s.covered.Store(0)
+	}
 }
 
 func (s *Shipper) write(ctx context.Context, c cursor, st *fsm.State, entries []entry, covers int64) error {
@@ -271,9 +313,14 @@ func (s *Shipper) beginAfterLoss(st *fsm.State, why string, given []spooled) err
 
 // drain ships the spool, oldest first.
 func (s *Shipper) drain(ctx context.Context) error {
+	if err := s.draining.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer s.draining.Release(1)
 	for {
 		c, waiting := s.spool.state()
 		if len(waiting) == 0 {
+			s.failure.Store(nil) // the segment may have been given up
 			return nil
 		}
 		f := &waiting[0]
@@ -295,7 +342,9 @@ func (s *Shipper) drain(ctx context.Context) error {
 			return err
 		}
 		s.failure.Store(nil)
-		s.covered.Store(max(s.covered.Load(), f.header.Segment.Covers))
+		if covers := f.header.Segment.Covers; covers <= s.region.Now().UnixMilli() {
+			s.covered.Store(max(s.covered.Load(), covers))
+		}
 		s.spool.remove(f.path)
 	}
 }
@@ -376,9 +425,7 @@ func (s *Shipper) Status() Status {
 
 func oldestOf(segments []spooled) (oldest time.Time) {
 	for i := range segments {
-		if at := segments[i].header.Segment.Oldest; at != 0 {
-			oldest = earliest(oldest, time.UnixMilli(at))
-		}
+		oldest = earliest(oldest, segments[i].oldest)
 	}
 	return oldest
 }

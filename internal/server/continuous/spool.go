@@ -1,6 +1,7 @@
 package continuous
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -48,12 +49,14 @@ type spooled struct {
 	path   string
 	size   int64
 	header backup.Header
+	oldest time.Time // of its first entry, zero if it has none
 }
 
 // spool is the directory with the cursor and the segments that are not shipped yet. Its lock is never
 // held while a disk is written. One goroutine at a time may call store and add.
 type spool struct {
-	dir string
+	dir       string
+	writeFile func(path string, data []byte) error
 
 	mu       sync.Mutex
 	cursor   cursor
@@ -103,10 +106,24 @@ func (s *spool) take(path string) error {
 	if err = cmp.Or(err, statErr); err != nil {
 		return err
 	}
+	f := spooled{path: path, size: info.Size(), header: h}
+	if h.Segment.Oldest != 0 {
+		f.oldest = time.UnixMilli(h.Segment.Oldest)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.segments = append(s.segments, spooled{path, info.Size(), h})
+	s.segments = append(s.segments, f)
 	return nil
+}
+
+// notAfter moves later times back to now.
+func (s *spool) notAfter(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cursor.Since = notAfter(s.cursor.Since, now)
+	for i := range s.segments {
+		s.segments[i].oldest = notAfter(s.segments[i].oldest, now)
+	}
 }
 
 func (s *spool) state() (cursor, []spooled) {
@@ -119,7 +136,7 @@ func (s *spool) write(name string, data []byte) error {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
-	return durable.WriteFile(filepath.Join(s.dir, name), data)
+	return s.writeFile(filepath.Join(s.dir, name), data)
 }
 
 func (s *spool) store(c cursor) error {
@@ -130,10 +147,21 @@ func (s *spool) store(c cursor) error {
 	if err != nil {
 		return err
 	}
+	s.move(c)
+	return nil
+}
+
+func (s *spool) move(c cursor) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cursor = c
-	return nil
+}
+
+// names reports whether the cursor's file names the same segment as c.
+func (s *spool) names(c cursor) bool {
+	var stored cursor
+	text, err := os.ReadFile(filepath.Join(s.dir, cursorFile))
+	return err == nil && json.Unmarshal(text, &stored) == nil && bytes.Equal(stored.Digest, c.Digest)
 }
 
 // add stores the segment that c names, together with c. After a crash both count or neither, so that
@@ -143,9 +171,12 @@ func (s *spool) add(c cursor, segment []byte) error {
 	if err := s.write(c.File+stagedSuffix, segment); err != nil {
 		return err
 	}
-	if err := s.store(c); err != nil {
+	// If only the sync of the directory has failed, a restart may find the new cursor. The segment
+	// must then stay. The rename syncs the directory again.
+	if err := s.store(c); err != nil && !s.names(c) {
 		return errors.Join(err, os.Remove(path+stagedSuffix))
 	}
+	s.move(c)
 	if err := durable.Rename(path+stagedSuffix, path); err != nil {
 		return err
 	}
