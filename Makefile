@@ -14,7 +14,7 @@ VERSION := $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS := -X $(ROOT)/internal/server/node.Version=$(VERSION)
 PACKAGES := ./...
 
-.PHONY: package alerts kubernetes clients chart guides debian help build run cluster test check fmt vet staticcheck web web-modules race integration fuzz restore-drill backup-drill region-drill bench bench-programs figures profile chaos chaos-planted planted simulate mutants tools clean
+.PHONY: package alerts kubernetes clients chart guides debian help build run cluster test check fmt vet staticcheck web web-modules race integration fuzz restore-drill backup-drill verify-drill region-drill bench bench-programs figures profile chaos chaos-planted planted simulate mutants tools clean
 
 help: ## list the commands
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
@@ -124,6 +124,9 @@ restore-drill: ## lose a region and restore it from a snapshot; TRENT_DRILL_KEYS
 backup-drill: ## lose a region under load and restore it from Ceph and from SeaweedFS, or ONLY one; TRENT_DRILL_KEYS adds keys, TRENT_DRILL_LOAD sets the time
 	@.ci/tools clients
 	TRENT_CLIENTS=$(CURDIR)/bin/clients TRENT_DRILL_LOAD=$${TRENT_DRILL_LOAD:-90s} $(GO) test -count=1 -timeout 60m -run '^TestBackupServers$$/$(ONLY)' -v ./integration/cluster
+
+verify-drill: ## print the time and memory of a backup's verification and restore; TRENT_DRILL_KEYS sets the number of keys
+	TRENT_DRILL_KEYS=$${TRENT_DRILL_KEYS:-2000} $(GO) test -count=1 -timeout 60m -run '^TestVerificationCost$$' -v ./internal/cli/operatorcmd
 
 region-drill: ## lose, restore, forget and separate regions in any order, with the manual's commands; TRENT_WALK_SEEDS sets the number of walks, TRENT_WALK_FIRST the first seed
 	TRENT_WALK_SEEDS=$${TRENT_WALK_SEEDS:-20} $(GO) test -count=1 -timeout 60m -run '^TestProceduresInAnyOrder$$' -v ./integration/cluster

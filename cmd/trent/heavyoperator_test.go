@@ -49,6 +49,7 @@ var heavyOperator = map[string]heavy{
 	"POST /v1/join-tokens":            refusedFor(alone, "{}"),
 	"POST /v1/step-down":              refusedFor("error", ""),
 	"POST /v1/snapshot":               {body: func(*heavyLab) string { return "" }, whole: true},
+	"POST /v1/backup/verify":          refusedFor("no backup target", ""),
 	"POST /v1/accounts":               sends(`{"id":"444455556666"}` + strings.Repeat(" ", 1_000_000)),
 	"GET /v1/guardrails/{account}":    refusedFor("does not have the account", ""),
 	"PUT /v1/guardrails/{account}":    refusedFor("does not have the account", heaviestGuardrail()),

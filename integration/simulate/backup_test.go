@@ -131,7 +131,7 @@ func TestRecoveryKeyAndTargetSuffice(t *testing.T) {
 		})
 		step("a rotation", first, false, rotate(membership.RotationRequest{}))
 		step("another rotation", first, false, rotate(membership.RotationRequest{}))
-		step("restarts", first, false, func() error {
+		step("restarts", first, true, func() error {
 			r.machines[0].stop()
 			r.machines[1].kill()
 			r.machines[0].boot()

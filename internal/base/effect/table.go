@@ -265,6 +265,7 @@ var actions = index([]row[string]{
 	{"trent:UnblockServedStore", GrantsRights},
 	{"trent:UnfederateRegion", RevokesRights},
 	{"trent:UnshareIdentities", RevokesRights},
+	{"trent:VerifyBackup", Changes | Transient},
 	{"trent:WithdrawAct", RevokesRights},
 	{"trent:WithdrawFederationToken", RevokesRights | Destroys},
 })
@@ -640,6 +641,7 @@ var calls = index([]row[Event]{
 	{Event{"trent.amazonaws.com", "UnblockServedStore"}, GrantsRights},
 	{Event{"trent.amazonaws.com", "UnfederateRegion"}, RevokesRights},
 	{Event{"trent.amazonaws.com", "UnshareIdentities"}, RevokesRights},
+	{Event{"trent.amazonaws.com", "VerifyBackup"}, Changes | Transient},
 	{Event{"trent.amazonaws.com", "WithdrawAct"}, RevokesRights},
 	{Event{"trent.amazonaws.com", "WithdrawFederationToken"}, RevokesRights | Destroys},
 })

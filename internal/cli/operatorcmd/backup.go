@@ -9,5 +9,6 @@ import (
 func backupCommand() *cobra.Command {
 	return cli.Group("backup", "Manage the backups in a target",
 		backupListCommand(),
+		backupVerifyCommand(),
 	)
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cmd/trent/config"
@@ -124,4 +125,39 @@ func TestNewRecoveryKeyMakesASnapshotDue(t *testing.T) {
 		t.Error("no snapshot is due after a recovery key was registered")
 	}
 	save()
+}
+
+// What a clock wrote while it was ahead delays no snapshot, pushes out none, and passes for no
+// success.
+func TestSnapshotFromTheFuture(t *testing.T) {
+	t.Parallel()
+	f := nodetest.Config(t)
+	f.Backup = &config.Backup{Interval: time.Hour, Directory: t.TempDir(), Keep: 1}
+	s := nodetest.Serve(t, f)
+	future := s.Node.SnapshotName(time.Now().UTC().AddDate(0, 0, 30).Format("20060102T150405Z"))
+	if err := os.WriteFile(future, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.Node.LastSaved(); !got.IsZero() {
+		t.Errorf("the last success is at %v, want none", got)
+	}
+	s.Node.Work()
+	nodetest.Wait(t, "a snapshot of today replaces the one from the future", func() bool {
+		have, named, metric, err := s.Node.SavedSnapshots()
+		return err == nil && len(have) == 1 && have[0] != future && named == metric
+	})
+}
+
+// The node cannot see whether its command still leads to the place that has its last snapshot.
+func TestCommandGetsASnapshotAtEachStart(t *testing.T) {
+	t.Parallel()
+	f, bucket := nodetest.Config(t), t.TempDir()
+	f.Backup = &config.Backup{Interval: time.Hour, Directory: t.TempDir(), Keep: 1, Command: []string{"true"}}
+	s := nodetest.Serve(t, f)
+	if err := s.Node.SaveSnapshot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	f.Backup.Command = []string{"cp", "-t", bucket}
+	s.Node.Work()
+	nodetest.Wait(t, "the new bucket has a snapshot", func() bool { return len(testutil.Must(os.ReadDir(bucket))(t)) == 1 })
 }

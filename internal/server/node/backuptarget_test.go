@@ -15,7 +15,7 @@ import (
 // TestShipsToTarget: the node puts a snapshot into its target, unless a command is there to do so.
 func TestShipsToTarget(t *testing.T) {
 	t.Parallel()
-	for suffix, command := range map[string][]string{".snapshot": nil, ".copied": {"sh", "-c", `cp "$1" "$0/a.copied"`}} {
+	for suffix, command := range map[string][]string{".snapshot": nil, ".copied": {"sh", "-c", `cp "$1" "$0" && cp "$1" "$0/a.copied"`}} {
 		f, dir := nodetest.Config(t), t.TempDir()
 		f.Backup = &config.Backup{
 			Interval: time.Hour, VerifyEvery: time.Hour, Keep: 1, Directory: filepath.Join(f.DataDir, "saved"), Target: dir,

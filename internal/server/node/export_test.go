@@ -58,10 +58,10 @@ func (n *Node) SaveSnapshot(ctx context.Context) error {
 }
 
 // NeedsSnapshot reports whether a scheduled snapshot is due before its time.
-func (n *Node) NeedsSnapshot() bool { return n.needsSnapshot(0) }
+func (n *Node) NeedsSnapshot() bool { return n.outdated(n.lastSaved().Header) }
 
 // LastSaved returns the time of the last success as a node that starts finds it.
-func (n *Node) LastSaved() time.Time { return n.lastSaved() }
+func (n *Node) LastSaved() time.Time { return n.lastSaved().Taken }
 
 // SavedSnapshots returns the existing snapshots, and the time of the newest one by its name and by the metric.
 func (n *Node) SavedSnapshots() (all []string, named, metric int64, err error) {

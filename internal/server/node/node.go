@@ -80,11 +80,13 @@ type Node struct {
 	listening sync.Map
 	limits    *limits
 	// saved is when the last good snapshot was taken that the node saved by itself, in seconds since 1970, 0 if there is none.
-	saved atomic.Int64
+	saved pastTime
 	// uploadFailure is set while the target has not taken the newest snapshot.
 	uploadFailure atomic.Pointer[continuous.Failure]
-	shipper       *continuous.Shipper // nil without continuous backup
-	target        target.Target       // nil if there is none, or only a command
+	shipper       *continuous.Shipper  // nil without continuous backup
+	target        target.Target        // nil if there is none, or only a command
+	verifier      *continuous.Verifier // nil if target is
+	backups       *continuous.Schedule // nil without a backup block
 	others        others
 	peers         atomic.Pointer[peerRisks]
 	started       time.Time
@@ -232,6 +234,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	if outside.Level != 0 {
 		n.members.SetLevel(outside.Level)
 	}
+	n.openBackups()
 	n.serveLeases()
 	n.serveAudit()
 	n.serveFacts()
@@ -388,12 +391,7 @@ func (n *Node) Work() {
 	n.mark()
 	n.watchSeal()
 	n.sendEvents()
-	if n.shipper != nil {
-		n.shipper.Start(n.life, n.service, n.cluster.State)
-	}
-	if n.cfg.Backup != nil {
-		go n.saveSnapshots(n.life)
-	}
+	n.startBackups()
 	n.upcoming()
 }
 
@@ -406,9 +404,7 @@ func (n *Node) Close(ctx context.Context) {
 	}
 	n.stopping.Store(true)
 	n.end()
-	if n.shipper != nil {
-		n.logClose("continuous backup", n.shipper.Close(ctx))
-	}
+	n.closeBackups(ctx)
 	if n.regions != nil {
 		n.regions.Close()
 	}

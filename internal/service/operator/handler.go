@@ -37,6 +37,7 @@ type Node interface {
 	accountsNode
 	sealNode
 	snapshotsNode
+	verifyNode
 	quotasNode
 	auditNode
 }
