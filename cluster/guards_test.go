@@ -36,7 +36,7 @@ func newFollower(t *testing.T, options ...func(*Config)) *follower {
 		c.HeartbeatTimeout, c.ElectionTimeout = time.Minute, time.Minute
 		c.Transport = func(Identity) (raft.Transport, error) { return ours, nil }
 	}}, options...)
-	return &follower{openNode(t, t.TempDir(), options...), t, newWire(theirs, newLifeline(nil), func() bool { return false }, &witnesses{marks: map[raft.ServerID]Mark{}}, new(past)), "f"}
+	return &follower{openNode(t, t.TempDir(), options...), t, newWire(theirs, newLifeline(nil), func() bool { return false }, &witnesses{marks: map[raft.ServerID]Mark{}}, new(past), 0), "f"}
 }
 
 var leaderHeader = raft.RPCHeader{ProtocolVersion: 3, ID: []byte("x"), Addr: []byte("x")}
@@ -192,7 +192,7 @@ func TestNoHeartbeatFastPath(t *testing.T) {
 	if h.handler != nil {
 		t.Fatal("the library got its heartbeat fast path, which writes the term beside the main loop")
 	}
-	if _, ok := newWire(h, n.life, n.stuck, n.witnesses, n.past).(raft.WithPreVote); !ok {
+	if _, ok := newWire(h, n.life, n.stuck, n.witnesses, n.past, 0).(raft.WithPreVote); !ok {
 		t.Fatal("the guard hides pre-votes")
 	}
 }

@@ -14,6 +14,10 @@ import (
 // step may be as late as any message.
 //
 // The question is: can a reader serve a state that lacks something acknowledged before the read began?
+//
+// The reader takes the answers of any majority, in any order. That covers a round that asks the
+// fastest voters first, and one in which later answers replace earlier ones. Who is asked matters
+// for a second question: does a read end in a group that has nothing left to do?
 
 const (
 	modelNodes = 4
@@ -64,6 +68,8 @@ type model struct {
 	index bool
 	// recheck makes them serve only if their applied configuration is still the one that they asked under.
 	recheck bool
+	// fastestOnly makes them ask no further voter once a majority has answered.
+	fastestOnly bool
 }
 
 func has(set uint8, node int) bool { return set&(1<<node) != 0 }
@@ -271,6 +277,32 @@ func (m *model) stale(w *world) bool {
 	return true
 }
 
+// stuck reports whether a read can wait for ever at a leader that has committed its whole log on a
+// majority. The round begins with any majority, and only that one and the leader's have to be up.
+func (m *model) stuck(w *world) bool {
+	for n := range m.nodes {
+		_, voters := w.config(n, w.commit[n])
+		if !has(w.leads, n) || w.term[n] != w.terms || w.commit[n] != w.last[n] || !m.counts(w, n, voters, w.last[n]) {
+			continue
+		}
+		for fastest := range uint8(1 << m.nodes) {
+			if fastest&^voters != 0 || bits.OnesCount8(fastest) != majorityOf(voters) {
+				continue
+			}
+			t := newTally(bits.OnesCount8(voters))
+			for v := range m.nodes {
+				if has(fastest, v) || !m.fastestOnly && has(voters, v) && w.match[n][v] == w.last[n] {
+					t.add(v, uint64(w.last[v]))
+				}
+			}
+			if target, _ := t.target(); target > uint64(w.commit[n]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // forked reports whether two nodes have committed different entries: then the model is wrong.
 func (m *model) forked(w *world) bool {
 	for a := range m.nodes {
@@ -285,7 +317,8 @@ func (m *model) forked(w *world) bool {
 	return false
 }
 
-// explore visits all states that can be reached, at most a number of them. It returns one in which a stale read is served.
+// explore visits all states that can be reached, at most a number of them. It returns one
+// in which a read is stale or stuck.
 func (m *model) explore(t *testing.T, from world, most int) (stale *world, states int) {
 	seed := maphash.MakeSeed()
 	seen := map[uint64]struct{}{maphash.Comparable(seed, from): {}}
@@ -301,7 +334,7 @@ func (m *model) explore(t *testing.T, from world, most int) (stale *world, state
 				if m.forked(&w) {
 					t.Fatalf("two nodes have committed different entries: %+v", w)
 				}
-				if m.stale(&w) {
+				if m.stale(&w) || !w.read.running && m.stuck(&w) {
 					stale = &w
 				}
 				next = append(next, w)
@@ -383,6 +416,7 @@ func TestModel(t *testing.T) {
 		{"a divided group of four", sized(ours, 4, 5, 3), (*model).dividedGroup, false, long},
 		{"four nodes", sized(ours, 4, 4, 2), (*model).newGroup, false, false},
 		{"planted: the configuration is not looked at again", sized(model{}, 3, 5, 2), (*model).ledGroup, true, false},
+		{"planted: only the fastest majority is asked", sized(model{recheck: true, fastestOnly: true}, 3, 4, 3), (*model).ledGroup, true, false},
 		{"planted: the newest configuration in the log is asked", sized(model{latest: true}, 4, 5, 3), (*model).dividedGroup, true, false},
 		{"planted: and answers that know a newer one are passed over", sized(model{latest: true, index: true}, 4, 5, 3), (*model).dividedGroup, true, false},
 	} {
@@ -395,7 +429,7 @@ func TestModel(t *testing.T) {
 			t.Logf("%d states", states)
 			switch {
 			case stale != nil && !c.stale:
-				t.Errorf("a stale read:\n%s", stale)
+				t.Errorf("a stale or stuck read:\n%s", stale)
 			case stale == nil && c.stale:
 				t.Errorf("the fault was not found in %d states: the model proves nothing", states)
 			case c.whole && states >= bound:

@@ -121,7 +121,7 @@ func (n *Node) start(inner Storage) error {
 	n.oldLog = n.store.last.Load()
 	n.snaps.started()
 	n.reader = &reader{self: n.server, clusterID: n.id.ClusterID, fsm: n.fsm, local: n.lastIndex, peers: n.cfg.Peers,
-		clocks: n.clocks, reask: n.cfg.ReaskInterval}
+		clocks: n.clocks, reask: n.cfg.ReaskInterval, timeout: n.cfg.ReadTimeout, alive: n.alive}
 	n.batches = &batches{round: n.readRound, timeout: n.cfg.ReadTimeout, parent: n.alive}
 	return nil
 }
@@ -137,7 +137,7 @@ func (n *Node) transport() (raft.Transport, error) {
 			return nil, fmt.Errorf("cluster: transport: %w", err)
 		}
 	}
-	return newWire(t, n.life, n.stuck, n.witnesses, n.past), nil
+	return newWire(t, n.life, n.stuck, n.witnesses, n.past, n.cfg.HeartbeatTimeout/repeatsPerTimeout), nil
 }
 
 // newRaft starts the library in a goroutine of its own: it writes its term, and a write that fails ends its goroutine.

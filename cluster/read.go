@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"sync"
@@ -127,14 +128,16 @@ func (n *Node) State() *fsm.State { return n.fsm.State() }
 
 // batches shares rounds among readers: one round runs, one waits to run. A newcomer joins the one that waits, never the
 // one that runs, since answers count only for readers who came before the questions were sent.
+// A reader that finds no round running runs its own, which spares two hand-overs between
+// goroutines.
 type batches struct {
-	round   func(context.Context) (*fsm.State, error)
+	round   func(context.Context) (*fsm.State, error) // ends within timeout
 	timeout time.Duration
 	parent  context.Context
 
 	mu      sync.Mutex
 	next    *batch // waits to run
-	running bool   // a goroutine runs rounds
+	running bool   // a round runs, or is about to
 }
 
 type batch struct {
@@ -145,6 +148,10 @@ type batch struct {
 
 func (b *batches) view(ctx context.Context) (*fsm.State, error) {
 	w := b.join()
+	if w == nil {
+		defer b.handOver()
+		return b.round(ctx)
+	}
 	bound := time.NewTimer(b.timeout)
 	defer bound.Stop()
 	select {
@@ -157,36 +164,53 @@ func (b *batches) view(ctx context.Context) (*fsm.State, error) {
 	}
 }
 
+// join returns the batch that waits. It returns nil if no round runs: the caller's own then does.
 func (b *batches) join() *batch {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.next == nil {
-		b.next = &batch{done: make(chan struct{})}
-	}
 	if !b.running {
 		b.running = true
-		go b.run()
+		return nil
+	}
+	if b.next == nil {
+		b.next = &batch{done: make(chan struct{})}
 	}
 	return b.next
 }
 
+// handOver ends a reader's own round.
+func (b *batches) handOver() {
+	if b.more() {
+		go b.run()
+	}
+}
+
+// more ends a round, and reports whether a batch waits, which the caller then has to run.
+func (b *batches) more() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.running = b.next != nil
+	return b.running
+}
+
 // run runs rounds until nobody waits for another one.
 func (b *batches) run() {
-	for w := b.take(); w != nil; w = b.take() {
-		ctx, cancel := context.WithTimeout(b.parent, b.timeout)
-		w.s, w.err = b.round(ctx)
-		cancel()
+	for more := true; more; {
+		w := b.take()
+		w.s, w.err = b.round(b.parent)
+		more = b.more()
 		close(w.done)
 	}
 }
 
-// take closes the waiting batch to newcomers and returns it, nil if there is none. Readers that can run get to join it first.
+// take closes the waiting batch to newcomers and returns it. Readers that can run get to join it
+// first.
 func (b *batches) take() *batch {
 	runtime.Gosched()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	w := b.next
-	b.next, b.running = nil, w != nil
+	b.next = nil
 	return w
 }
 
@@ -197,11 +221,13 @@ func (n *Node) readRound(ctx context.Context) (*fsm.State, error) {
 	}
 	start := time.Now()
 	s, err := n.reader.round(ctx)
-	if e := n.stopErr(); err == nil && e != nil {
+	if e := n.stopErr(); e != nil {
 		s, err = nil, e
 	}
 	if err != nil {
-		n.roundsFailed.Add(1)
+		if !errors.Is(ctx.Err(), context.Canceled) { // a reader that leaves says nothing about the voters
+			n.roundsFailed.Add(1)
+		}
 		return nil, err
 	}
 	n.noteRound(start)

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -25,6 +24,9 @@ import (
 // above C1's index, and once the state is there it has another configuration, so the round starts over. Otherwise the
 // change was committed by C0 itself, by a direct neighbour of it, or lies before C0 in the log. What raft or its library
 // believe to be the latest configuration must not be used instead: it may never have been committed.
+//
+// Since any majority will do, a round begins with the one that finished the last round first. Who
+// is asked, and when, decides only how long a read takes (question.go).
 
 // Peers asks other voters. An implementation authenticates the voter: the answer must come from the node with the id
 // asked for, in the cluster asked for.
@@ -46,7 +48,7 @@ type Answer struct {
 	Clock int64
 }
 
-// reader runs read rounds.
+// reader runs read rounds, one at a time.
 type reader struct {
 	self      raft.ServerID
 	clusterID string
@@ -55,6 +57,12 @@ type reader struct {
 	peers     Peers
 	clocks    *clocks
 	reask     time.Duration
+	timeout   time.Duration   // of a round
+	alive     context.Context // ends with the node
+
+	// One round runs at a time, and these belong to it.
+	fastest fastest
+	pulse   pulse
 
 	rounds  atomic.Uint64 // configurations asked under
 	asked   atomic.Uint64 // questions sent to other voters
@@ -65,11 +73,15 @@ type reader struct {
 
 // round runs one read round. The state it returns holds every change acknowledged before the call.
 func (r *reader) round(ctx context.Context) (*fsm.State, error) {
+	end := time.Now().Add(r.timeout)
 	for {
 		index, cfg := r.fsm.State().Config()
 		voters, member := r.electorate(cfg)
 		if len(cfg.Servers) == 0 { // just started: the state has not reached the first configuration yet
-			if _, err := r.fsm.Wait(ctx, 1); err != nil {
+			limit, cancel := r.until(ctx, end)
+			_, err := r.fsm.Wait(limit, 1)
+			cancel()
+			if err != nil {
 				return nil, fmt.Errorf("%w (the state machine is still empty)", ErrNoQuorum)
 			}
 			if i, _ := r.fsm.State().Config(); i == index {
@@ -80,7 +92,7 @@ func (r *reader) round(ctx context.Context) (*fsm.State, error) {
 		if !member {
 			return nil, ErrNotMember
 		}
-		s, err := r.under(ctx, index, voters)
+		s, err := r.under(ctx, end, index, voters)
 		if s != nil || err != nil {
 			return s, err
 		}
@@ -88,9 +100,17 @@ func (r *reader) round(ctx context.Context) (*fsm.State, error) {
 	}
 }
 
+// until is ctx that also ends at a time, or with the node.
+func (r *reader) until(ctx context.Context, end time.Time) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithDeadline(ctx, end)
+	stop := context.AfterFunc(r.alive, cancel)
+	return ctx, func() { stop(); cancel() }
+}
+
 // electorate says which voters are asked, and whether this node belongs to the configuration. A non-voter may read; its
 // own answer does not count.
 func (r *reader) electorate(cfg raft.Configuration) (voters []raft.Server, member bool) {
+	voters = make([]raft.Server, 0, len(cfg.Servers))
 	for _, s := range cfg.Servers {
 		member = member || s.ID == r.self
 		if s.Suffrage == raft.Voter {
@@ -101,42 +121,57 @@ func (r *reader) electorate(cfg raft.Configuration) (voters []raft.Server, membe
 }
 
 // under runs the round under one configuration. It returns nil, nil if the state has got another one meanwhile.
-func (r *reader) under(ctx context.Context, cfgIndex uint64, voters []raft.Server) (*fsm.State, error) {
-	ctx, cancel := context.WithCancel(ctx)
+func (r *reader) under(ctx context.Context, end time.Time, cfgIndex uint64, voters []raft.Server) (*fsm.State, error) {
+	ctx, cancel := context.WithCancel(ctx) // ends the questions that are still open
 	defer cancel()
 	r.rounds.Add(1)
-	q := &question{reader: r, voters: voters, answers: make(chan heard), open: map[raft.ServerID]int{}}
-	t := newTally(len(voters))
-	w := waiter{fsm: r.fsm, reached: make(chan *fsm.State)}
-	if err := q.ask(ctx, t); err != nil {
+	q := newQuestion(r, voters)
+	if err := q.answerOwn(); err != nil {
 		return nil, err
 	}
+	if s := q.askFastest(ctx, r.fastest.under(cfgIndex, q.began)); s != nil {
+		return r.accept(s, cfgIndex), nil
+	}
+	ctx, stop := r.until(ctx, end)
+	defer stop()
+	s, err := r.askAll(ctx, q, cfgIndex)
+	if s == nil {
+		r.fastest.voters = nil
+		return nil, err
+	}
+	r.fastest.voters = q.tally.first(s.Index())
+	return r.accept(s, cfgIndex), nil
+}
+
+// askAll asks the voters that have not been asked yet, and then all of them again and again, until
+// the state has reached the target. It returns nil, nil if it notices another configuration.
+func (r *reader) askAll(ctx context.Context, q *question, cfgIndex uint64) (*fsm.State, error) {
+	q.askRest(ctx)
+	w := waiter{fsm: r.fsm, reached: make(chan *fsm.State)}
 	again := time.NewTimer(r.reask)
 	defer again.Stop()
 	for {
-		if target, ok := t.target(); ok {
+		if target, ok := q.tally.target(); ok {
 			if s := w.at(ctx, target); s != nil {
-				return r.accept(s, cfgIndex), nil
+				return s, nil
 			}
 		}
 		select {
 		case h := <-q.answers:
-			if q.take(h) && t.add(h.id, h.answer.LastIndex) {
-				r.lowered.Add(1)
-			}
+			q.take(h)
 		case s := <-w.reached:
-			return r.accept(s, cfgIndex), nil
+			return s, nil
 		case <-again.C:
 			if i, _ := r.fsm.State().Config(); i != cfgIndex {
 				return nil, nil
 			}
 			r.reasked.Add(1)
-			if err := q.ask(ctx, t); err != nil {
+			if err := q.askAgain(ctx); err != nil {
 				return nil, err
 			}
 			again.Reset(r.reask)
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%w (%d of %d voters answered: %v)", ErrNoQuorum, t.count(), len(voters), q.last)
+			return nil, fmt.Errorf("%w (%d of %d voters answered: %v)", ErrNoQuorum, q.tally.count(), len(q.voters), q.last)
 		}
 	}
 }
@@ -150,99 +185,52 @@ func (r *reader) accept(s *fsm.State, cfgIndex uint64) *fsm.State {
 	return s
 }
 
-// maxOpen bounds the questions to one voter that have not been answered.
-const maxOpen = 3
-
-// question puts the round's question to the voters and collects what they say.
-type question struct {
-	*reader
-	voters  []raft.Server
-	answers chan heard
-	open    map[raft.ServerID]int // unanswered questions
-	last    error                 // the latest failure, for the error text
-}
-
-// heard is one voter's answer or failure.
-type heard struct {
-	id     raft.ServerID
-	answer Answer
-	err    error
-}
-
-// ask asks every voter, this node included. Questions under way stay open: however slow, their answers were given after the round began. It
-// returns an error if this node itself cannot answer because its disk has failed.
-func (q *question) ask(ctx context.Context, t *tally) error {
-	for _, v := range q.voters {
-		if v.ID == q.self {
-			last, err := q.local()
-			if err != nil {
-				return err
-			}
-			t.add(v.ID, last)
-			continue
-		}
-		if q.peers == nil || q.open[v.ID] >= maxOpen {
-			continue
-		}
-		q.open[v.ID]++
-		q.asked.Add(1)
-		peers := q.peers
-		go func() {
-			a, err := peers.LastIndex(ctx, v, q.clusterID)
-			if err == nil && (a.NodeID != string(v.ID) || a.ClusterID != q.clusterID) {
-				err = fmt.Errorf("node %s of cluster %s answered for node %s", a.NodeID, a.ClusterID, v.ID)
-			}
-			select {
-			case q.answers <- heard{v.ID, a, err}:
-			case <-ctx.Done():
-			}
-		}()
-	}
-	if q.peers == nil && len(q.voters) > 1 {
-		q.last = errors.New("no way to ask other voters is configured")
-	}
-	return nil
-}
-
-// take records an answer and reports whether it counts.
-func (q *question) take(h heard) bool {
-	q.open[h.id]--
-	if h.err != nil {
-		q.last = h.err
-		return false
-	}
-	q.clocks.hear(h.id, h.answer.Clock)
-	return true
-}
-
 // tally holds the lowest answer of each voter.
 type tally struct {
 	majority int
-	of       map[raft.ServerID]uint64
+	answers  []counted // in the order in which they came
 	sorted   []uint64
 }
 
-func newTally(voters int) *tally {
-	return &tally{majority: voters/2 + 1, of: make(map[raft.ServerID]uint64, voters)}
+// counted is the last index of a voter, which is known by its position in the configuration.
+type counted struct {
+	voter int
+	last  uint64
 }
 
-func (t *tally) count() int { return len(t.of) }
+func newTally(voters int) tally {
+	return tally{majority: voters/2 + 1, answers: make([]counted, 0, voters), sorted: make([]uint64, 0, voters)}
+}
+
+func (t *tally) count() int { return len(t.answers) }
 
 // add records an answer, and reports whether it lowered an existing target. All answers of a round were given after it
 // began, so of two by the same voter either may be used.
-func (t *tally) add(id raft.ServerID, last uint64) (lowered bool) {
+func (t *tally) add(voter int, last uint64) (lowered bool) {
 	before, had := t.target()
-	if old, ok := t.of[id]; ok && old <= last {
-		return false
+	if i := slices.IndexFunc(t.answers, func(c counted) bool { return c.voter == voter }); i >= 0 {
+		t.answers[i].last = min(t.answers[i].last, last)
+	} else {
+		t.answers = append(t.answers, counted{voter, last})
 	}
-	t.of[id] = last
 	t.sorted = t.sorted[:0]
-	for _, v := range t.of {
-		t.sorted = append(t.sorted, v)
+	for _, c := range t.answers {
+		t.sorted = append(t.sorted, c.last)
 	}
 	slices.Sort(t.sorted)
 	after, _ := t.target()
 	return had && after < before
+}
+
+// first returns the first majority whose answers a state with the index satisfies. A voter whose
+// log goes further is left out, however promptly it answered: its tail may never be committed.
+func (t *tally) first(index uint64) (voters []int) {
+	for _, c := range t.answers {
+		if c.last <= index && len(voters) < t.majority {
+			voters = append(voters, c.voter)
+		}
+	}
+	return voters
 }
 
 // target is the highest answer of the majority that answered lowest: any majority will do, and the lowest leaves out an

@@ -43,7 +43,7 @@ type roundLab struct {
 func newRoundLab(t *testing.T, self string, peers Peers, voters ...string) *roundLab {
 	l := &roundLab{t: t, fsm: newFSM(t)}
 	l.reader = &reader{self: raft.ServerID(self), clusterID: "c", fsm: l.fsm, peers: peers, clocks: newClocks(time.Now),
-		reask: 50 * time.Millisecond}
+		reask: 50 * time.Millisecond, timeout: time.Minute, alive: t.Context()}
 	l.local = func() (uint64, error) { return max(l.own.Load(), l.fsm.State().Index()), nil }
 	if len(voters) > 0 {
 		l.configure(1, voters...)
@@ -199,7 +199,7 @@ func TestRoundAsksTheAppliedConfiguration(t *testing.T) {
 			}()
 			if planted {
 				index, _ := l.fsm.State().Config()
-				s, err := l.under(seconds(t, 1), index, groupOf("0", "1", "2").Servers)
+				s, err := l.under(t.Context(), time.Now().Add(time.Second), index, groupOf("0", "1", "2").Servers)
 				if s == nil || s.Index() != 3 {
 					t.Fatalf("planted: entry 3 was not served, %v; the test would not notice which configuration is asked", err)
 				}
@@ -346,7 +346,10 @@ func TestReadersJoinOnlyTheNextRound(t *testing.T) {
 		read(3) // joins the third
 		close(rounds[1])
 		synctest.Wait()
-		if got[1] != states[1] || got[2] != states[1] || got[3] != nil {
+		if got[3] != nil {
+			t.Fatal("a reader was served by a round that began before it")
+		}
+		if got[1] != states[1] || got[2] != states[1] {
 			t.Fatal("the second round should have served those who waited for it")
 		}
 		close(rounds[2])
@@ -357,19 +360,42 @@ func TestReadersJoinOnlyTheNextRound(t *testing.T) {
 	})
 }
 
+// A reader leaves with its context, whether it waits for a round or runs its own, and takes no
+// other reader's round with it.
 func TestReaderLeavesWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		end := make(chan struct{})
-		b := &batches{timeout: time.Minute, parent: t.Context(), round: func(context.Context) (*fsm.State, error) {
-			<-end
-			return nil, ErrNoQuorum
-		}}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
+		l := newRoundLab(t, "a", says(map[string]uint64{"b": 2}), "a", "b")
+		b := &batches{timeout: time.Minute, parent: t.Context(), round: l.round}
+		var wg sync.WaitGroup
 		start := time.Now()
-		if _, err := b.view(ctx); !errors.Is(err, ErrNoQuorum) || time.Since(start) != time.Second {
-			t.Fatalf("%v after %v", err, time.Since(start))
+		for _, limit := range []time.Duration{2 * time.Second, time.Second} {
+			wg.Go(func() {
+				if _, err := b.view(seconds(t, limit.Seconds())); !errors.Is(err, ErrNoQuorum) || time.Since(start) != limit {
+					t.Errorf("view with %v to wait = %v after %v, want ErrNoQuorum at the limit", limit, err, time.Since(start))
+				}
+			})
+			synctest.Wait()
 		}
-		close(end)
+		time.AfterFunc(3*time.Second, func() { l.apply(2) })
+		if s, err := b.view(t.Context()); err != nil || s.Index() != 2 {
+			t.Errorf("view of the reader that stayed = %v, want the state at 2", err)
+		}
+		wg.Wait()
 	})
+}
+
+// A round of a reader without a deadline ends at its own limit, or with the node.
+func TestRoundEnds(t *testing.T) {
+	for _, voters := range [][]string{nil, {"a", "b"}} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newRoundLab(t, "a", says(nil), voters...)
+			l.timeout, l.alive = 2*time.Second, seconds(t, 3)
+			for _, want := range []time.Duration{2 * time.Second, time.Second} {
+				start := time.Now()
+				if _, err := l.round(t.Context()); !errors.Is(err, ErrNoQuorum) || time.Since(start) != want {
+					t.Errorf("round among %v = %v after %v, want ErrNoQuorum after %v", voters, err, time.Since(start), want)
+				}
+			}
+		})
+	}
 }

@@ -456,7 +456,7 @@ func (a agreeing) RequestVote(_ raft.ServerID, _ raft.ServerAddress, _ *raft.Req
 func TestOnlyPromisesAreRemembered(t *testing.T) {
 	guarded := func(inner raft.Transport) (raft.Transport, *witnesses) {
 		seen, _ := loadWitnesses("")
-		return newWire(inner, newLifeline(nil), func() bool { return false }, seen, nil), seen
+		return newWire(inner, newLifeline(nil), func() bool { return false }, seen, nil, 0), seen
 	}
 	for other, want := range map[agreeing]Mark{{yes: true}: {3, 7, 4}, {}: {}, {yes: true, err: errNth}: {}} {
 		w, seen := guarded(other)

@@ -36,8 +36,9 @@ type wire struct {
 	life  *lifeline
 	stuck func() bool // the disk hangs
 	// seen remembers what others promise, past says whether this node may stand for election.
-	seen *witnesses
-	past *past
+	seen   *witnesses
+	past   *past
+	repeat time.Duration // see quietPipeline
 }
 
 // noted records what a node has acknowledged.
@@ -56,8 +57,8 @@ type wireVote struct {
 }
 
 // newWire guards a transport.
-func newWire(t raft.Transport, life *lifeline, stuck func() bool, seen *witnesses, own *past) raft.Transport {
-	w := &wire{Transport: t, life: life, stuck: stuck, seen: seen, past: own}
+func newWire(t raft.Transport, life *lifeline, stuck func() bool, seen *witnesses, own *past, repeat time.Duration) raft.Transport {
+	w := &wire{Transport: t, life: life, stuck: stuck, seen: seen, past: own, repeat: repeat}
 	if v, ok := t.(raft.WithPreVote); ok {
 		return &wireVote{w, v}
 	}
@@ -94,7 +95,8 @@ func (w *wire) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (r
 	if err != nil {
 		return nil, err
 	}
-	return &clampedPipeline{newAckPipeline(p, w.noted(id)), w}, nil
+	p = &quietPipeline{AppendPipeline: newAckPipeline(p, w.noted(id)), every: w.repeat}
+	return &clampedPipeline{p, w}, nil
 }
 
 // RequestVote implements raft.Transport.

@@ -18,8 +18,8 @@ func TestSilentNodeSendsNothing(t *testing.T) {
 	failed := newLifeline(func(error) {})
 	failed.fail(errKilled)
 	for name, w := range map[string]raft.Transport{
-		"failed": newWire(silentInside{}, failed, func() bool { return false }, nil, new(past)),
-		"hangs":  newWire(silentInside{}, newLifeline(nil), func() bool { return true }, nil, new(past)),
+		"failed": newWire(silentInside{}, failed, func() bool { return false }, nil, new(past), 0),
+		"hangs":  newWire(silentInside{}, newLifeline(nil), func() bool { return true }, nil, new(past), 0),
 	} {
 		_, err := w.AppendEntriesPipeline("n", "n")
 		_, err2 := (&clampedPipeline{wire: w.(*wireVote).wire}).AppendEntries(nil, nil)
@@ -32,7 +32,7 @@ func TestSilentNodeSendsNothing(t *testing.T) {
 			}
 		}
 	}
-	w := newWire(silentInside{}, newLifeline(nil), func() bool { return false }, nil, new(past))
+	w := newWire(silentInside{}, newLifeline(nil), func() bool { return false }, nil, new(past), 0)
 	if err := w.(raft.WithPreVote).RequestPreVote("n", "n", nil, nil); err == nil || errors.Is(err, errSilent) {
 		t.Errorf("a node that does not know yet what it has forgotten stands for election: %v", err)
 	}

@@ -116,6 +116,27 @@ func (s *Server) LastIndex(ctx context.Context, voter raft.Server, clusterID str
 	return decodeAnswer(b, string(voter.ID), clusterID)
 }
 
+// SendLastIndex is LastIndex for read rounds that never blocks. It asks only on an open connection
+// that has nothing else under way, and reports whether it did. The outcome goes to heard, on any
+// goroutine, and heard must not block.
+func (s *Server) SendLastIndex(voter raft.Server, clusterID string, heard func(cluster.Answer, error)) bool {
+	node := string(voter.ID)
+	p := s.peer(node)
+	p.mu.Lock()
+	conn := p.conn
+	p.mu.Unlock()
+	return conn != nil && conn.send(methodLastIndex, encodeTwo(node, clusterID), func(f frame, err error) {
+		switch {
+		case err != nil:
+			heard(cluster.Answer{}, err)
+		case f.code != statusOK:
+			heard(cluster.Answer{}, decodeFault(f.code, f.payload, node))
+		default:
+			heard(decodeAnswer(f.payload, node, clusterID))
+		}
+	})
+}
+
 // Forward implements cluster.Forwarder.
 func (s *Server) Forward(ctx context.Context, leader raft.Server, gate cluster.Gate, cmd fsm.Command) (fsm.Result, error) {
 	data, err := fsm.Encode(cmd)

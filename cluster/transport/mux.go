@@ -19,12 +19,17 @@ type Asker struct {
 	heard    atomic.Int64 // when the latest frame came, Unix nanoseconds
 
 	writing sync.Mutex
+	// unanswered counts requests that were written and have no answer, abandoned ones too.
+	unanswered atomic.Int64
 
 	mu   sync.Mutex
 	next uint64
-	wait map[uint64]chan frame
+	wait map[uint64]arrival
 	err  error // set when the connection is over
 }
+
+// arrival takes a request's answer, or the reason why none will come. It must not block.
+type arrival func(frame, error)
 
 // NewAsker asks on a connection that the other end serves with ServeRequests. No message is longer than most bytes.
 func NewAsker(conn net.Conn, most int) *Asker {
@@ -34,7 +39,7 @@ func NewAsker(conn net.Conn, most int) *Asker {
 }
 
 func newAsker(conn net.Conn, most int) *Asker {
-	a := &Asker{conn: conn, most: most, wait: map[uint64]chan frame{}}
+	a := &Asker{conn: conn, most: most, wait: map[uint64]arrival{}}
 	a.heard.Store(time.Now().UnixNano())
 	return a
 }
@@ -63,12 +68,13 @@ func (a *Asker) read() {
 			return
 		}
 		a.heard.Store(time.Now().UnixNano())
+		a.unanswered.Add(-1)
 		a.mu.Lock()
 		w := a.wait[f.id]
 		delete(a.wait, f.id)
 		a.mu.Unlock()
 		if w != nil {
-			w <- f // has room for one
+			w(f, nil)
 		} else { // too late
 			clear(f.payload)
 		}
@@ -81,7 +87,7 @@ func (a *Asker) fail(err error) {
 	if a.err == nil {
 		a.err = err
 		for id, w := range a.wait {
-			close(w)
+			w(frame{}, fmt.Errorf("transport: the connection ended: %w", err))
 			delete(a.wait, id)
 		}
 	}
@@ -90,16 +96,15 @@ func (a *Asker) fail(err error) {
 }
 
 // enter registers a request.
-func (a *Asker) enter() (uint64, chan frame, error) {
+func (a *Asker) enter(w arrival) (uint64, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.err != nil {
-		return 0, nil, fmt.Errorf("%w (%w)", errNotSent, a.err)
+		return 0, fmt.Errorf("%w (%w)", errNotSent, a.err)
 	}
 	a.next++
-	w := make(chan frame, 1)
 	a.wait[a.next] = w
-	return a.next, w, nil
+	return a.next, nil
 }
 
 func (a *Asker) leave(id uint64) {
@@ -112,13 +117,21 @@ func (a *Asker) leave(id uint64) {
 // questions even while its disk is stuck, so complete silence means that the network path is cut.
 const silence = time.Second
 
+// defaultMillis is how long the other end works on a request that has no deadline.
+const defaultMillis = 10_000
+
 // Ask sends a request and waits for its answer, with the status that the other end chose. It keeps no copy of either.
 func (a *Asker) Ask(ctx context.Context, code byte, payload []byte) (status byte, answer []byte, err error) {
-	millis := uint32(10_000)
+	millis := uint32(defaultMillis)
 	if d, ok := ctx.Deadline(); ok {
 		millis = uint32(max(time.Until(d).Milliseconds(), 1))
 	}
-	id, arrives, err := a.enter()
+	type outcome struct {
+		frame
+		err error
+	}
+	arrives := make(chan outcome, 1)
+	id, err := a.enter(func(f frame, err error) { arrives <- outcome{f, err} })
 	if err != nil {
 		return 0, nil, err
 	}
@@ -129,18 +142,17 @@ func (a *Asker) Ask(ctx context.Context, code byte, payload []byte) (status byte
 		a.leave(id)
 		return 0, nil, fmt.Errorf("%w (%w)", errNotSent, err)
 	}
+	a.writing.Lock()
 	err = a.write(b)
+	a.writing.Unlock()
 	clear(b)
 	if err != nil {
 		a.fail(err)
 		return 0, nil, err
 	}
 	select {
-	case f, ok := <-arrives:
-		if !ok {
-			return 0, nil, fmt.Errorf("transport: the connection ended: %w", a.Failed())
-		}
-		return f.code, f.payload, nil
+	case o := <-arrives:
+		return o.code, o.payload, o.err
 	case <-ctx.Done():
 		a.leave(id)
 		if time.Since(start) >= silence && a.heard.Load() < start.UnixNano() {
@@ -150,9 +162,34 @@ func (a *Asker) Ask(ctx context.Context, code byte, payload []byte) (status byte
 	}
 }
 
-func (a *Asker) write(b []byte) error {
-	a.writing.Lock()
+// send sends a short request if that cannot block, and reports whether it did. A write blocks only
+// behind bytes that the other end has not read, and there are none if every request has its answer.
+// So at most one request of this kind is open, however long the other end is silent.
+func (a *Asker) send(code byte, payload []byte, then arrival) bool {
+	if !a.writing.TryLock() {
+		return false
+	}
 	defer a.writing.Unlock()
+	if a.unanswered.Load() != 0 {
+		return false
+	}
+	id, err := a.enter(then)
+	if err != nil {
+		return false
+	}
+	b, err := (&frame{id: id, code: code, millis: defaultMillis, payload: payload}).encode(a.most)
+	if err == nil {
+		err = a.write(b)
+	}
+	if err != nil {
+		a.fail(err)
+	}
+	return true
+}
+
+// write writes a request. The caller holds a.writing.
+func (a *Asker) write(b []byte) error {
+	a.unanswered.Add(1)
 	if err := a.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
 	}
