@@ -82,8 +82,8 @@ type side struct {
 	others  []*process // the other nodes of its region
 	load    *load
 	traffic traffic
-	// shared says that the servers are those of another side too, so that only its turns count.
-	shared bool
+	// turnsOnly says that what the servers do between its turns does not count.
+	turnsOnly bool
 	// profile is the file for a CPU profile of the server, pprof where to get it; "" for none.
 	profile, pprof string
 
@@ -214,7 +214,7 @@ func (s *side) measure(ctx context.Context, slice time.Duration) error {
 		return err
 	}
 	spent := after - before
-	if s.rested > 0 && !s.shared {
+	if s.rested > 0 && !s.turnsOnly {
 		spent += idle - s.rested
 	}
 	if s.rested, err = s.processorTime(); err != nil {

@@ -62,6 +62,7 @@ func (b *bench) regionRows(ctx context.Context, t *table, conns int, regions []*
 		if b.profile != "" && r.earlier == "" {
 			s.profile, s.pprof = fmt.Sprintf("nodes-%d-%s", len(r.members), b.profile), to(r.members)[0].pprof
 		}
+		s.turnsOnly = true // or each node's idling during the other regions' turns would count
 		d.sides = append(d.sides, s)
 	}
 	if err := d.fight(ctx, b); err != nil {
@@ -140,7 +141,7 @@ func (b *bench) accounts(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.traffic, s.shared = r.from(n), true
+		s.traffic, s.turnsOnly = r.from(n), true
 		d.sides = append(d.sides, s)
 	}
 	if err := d.fight(ctx, b); err != nil {
