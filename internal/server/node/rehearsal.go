@@ -4,11 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/region"
 )
 
@@ -34,6 +39,25 @@ func Isolated(cfg *config.File) *config.File {
 		alone.Cluster = &port
 	}
 	return &alone
+}
+
+// CheckOwnAddress refuses a rehearsal that would advertise the address of one of production's
+// nodes: the nodes that join it would call there.
+func CheckOwnAddress(cfg *config.File, production *fsm.State) error {
+	if cfg.Cluster == nil {
+		return nil
+	}
+	address := clusterAddress(cfg)
+	_, members := production.Config()
+	if !slices.ContainsFunc(members.Servers, func(s raft.Server) bool { return string(s.Address) == address }) {
+		return nil
+	}
+	host, _, _ := net.SplitHostPort(address)
+	ln, err := net.Listen("tcp", net.JoinHostPort(host, "0")) // a separate network may repeat addresses
+	if err != nil {
+		return fmt.Errorf("%s is the address of one of production's nodes: give this machine's with --address", address)
+	}
+	return ln.Close()
 }
 
 // Rehearses reports whether the data directory holds a node of a rehearsal.

@@ -14,8 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/trentkms/trent/cluster/transport"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/server/node"
 	"github.com/trentkms/trent/internal/server/node/nodetest"
 	"github.com/trentkms/trent/internal/testing/testutil"
@@ -90,6 +93,13 @@ func TestRehearsalStaysIsolated(t *testing.T) {
 	st, _, err := node.LoadStopped(first, true)
 	if err != nil {
 		t.Fatal(err)
+	}
+	// The second address is reserved for documentation, so that no machine can bind it.
+	for address, own := range map[string]bool{first.Cluster.Address: true, "203.0.113.1:7602": false} {
+		old := testutil.Must(fsm.Reincarnate(st, fsm.Reincarnation{ClusterID: "c", Server: raft.Server{ID: "n", Address: raft.ServerAddress(address)}}))(t)
+		if err := node.CheckOwnAddress(&config.File{Cluster: &config.Cluster{Advertise: address}}, old); (err == nil) != own {
+			t.Errorf("CheckOwnAddress(production's %s) = %v, want it accepted: %t", address, err, own)
+		}
 	}
 	birth := node.Birth{Config: first, Log: log, State: st, Event: region.OperatorEvent{Name: "RestoreSnapshot"}, Rehearsal: true}
 	if err := birth.Run(ctx); err != nil {

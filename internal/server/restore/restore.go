@@ -136,6 +136,11 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Rehearses() && !r.DryRun {
+		if err := node.CheckOwnAddress(cfg, from.Latest); err != nil {
+			return nil, exit.Usage(err)
+		}
+	}
 	r.step("Reading the audit logs")
 	rein, err := r.judge(ctx, report, from)
 	if err != nil {
