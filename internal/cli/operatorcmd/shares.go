@@ -236,8 +236,8 @@ func rehearseCommand() *cobra.Command {
 var errNoRecoveryKey = errors.New("give the recovery key with --recovery-key, or its shares with --share")
 
 const oldShares = "The old recovery keys and their shares can still decrypt earlier snapshots and continuous backups,\n" +
-	"including every key in them. Save a new snapshot and rehearse with it, then destroy the old backups\n" +
-	"and shares."
+	"including every key in them. Save a new snapshot, copy it off the region's machines, and rehearse with\n" +
+	"that copy and the new key. Only then destroy the old shares, and the backups from before the change."
 
 func replaceRecoveryCommand() *cobra.Command {
 	var f admin.Flags
