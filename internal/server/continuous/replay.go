@@ -207,7 +207,14 @@ func (r *replay) segment(ctx context.Context, f *File, snapshot uint64) error {
 	if !known {
 		return fmt.Errorf("it was altered or belongs to another region: this one has no domain key version %d at that point", f.Header.SealedUnder)
 	}
-	entries, digest, err := r.read(ctx, f, &d)
+	at := r.Latest.Index()
+	r.forgetUpTo(s.After)
+	digest, err := r.read(ctx, f, &d, func(entries []entry) error {
+		if err := r.compare(f, entries, snapshot, at); err != nil {
+			return err
+		}
+		return r.apply(slices.DeleteFunc(entries, func(e entry) bool { return e.Index <= at }), f.Header.RegionTime)
+	})
 	if err != nil {
 		return err
 	}
@@ -220,8 +227,15 @@ func (r *replay) segment(ctx context.Context, f *File, snapshot uint64) error {
 		r.note("%s; no change is lost", r.missing(f))
 	}
 	r.chains[s.Chain] = link{f, digest}
-	at := r.Latest.Index()
-	r.forgetUpTo(s.After)
+	r.learnDomains()
+	r.Segments++
+	r.cover(f.Header, r.Latest.Index() > at)
+	return nil
+}
+
+// compare checks a segment's entries against those of the segments before it, which led to the
+// index at.
+func (r *replay) compare(f *File, entries []entry, snapshot, at uint64) error {
 	for i := range entries {
 		e := &entries[i]
 		now := seenEntry{e.fingerprint(), f}
@@ -234,13 +248,6 @@ func (r *replay) segment(ctx context.Context, f *File, snapshot uint64) error {
 		}
 		r.seen[e.Index] = now
 	}
-	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.Index <= at })
-	if err := r.apply(entries, f.Header.RegionTime); err != nil {
-		return err
-	}
-	r.learnDomains()
-	r.Segments++
-	r.cover(f.Header, len(entries) > 0)
 	return nil
 }
 
@@ -268,8 +275,9 @@ func (r *replay) cover(h *backup.Header, advanced bool) {
 	r.Covered = time.UnixMilli(covered)
 }
 
-// read decrypts a segment. It also returns the SHA-256 of the file.
-func (r *replay) read(ctx context.Context, f *File, d *backup.DomainKey) (entries []entry, digest []byte, err error) {
+// read decrypts a segment, and hands its entries to use. Each is authentic by then, but an error
+// may follow. read returns the SHA-256 of the file.
+func (r *replay) read(ctx context.Context, f *File, d *backup.DomainKey, use func([]entry) error) (digest []byte, err error) {
 	hash := sha256.New()
 	err = r.catalog.Read(ctx, f, func(source io.Reader) error {
 		file, err := backup.Open(io.TeeReader(source, hash))
@@ -288,13 +296,9 @@ func (r *replay) read(ctx context.Context, f *File, d *backup.DomainKey) (entrie
 		if err != nil {
 			return err
 		}
-		body, err := io.ReadAll(from)
-		if err == nil {
-			entries, err = decodeEntries(body, f.Header)
-		}
-		return err
+		return decodeEntries(from, f.Header, use)
 	})
-	return entries, hash.Sum(nil), err
+	return hash.Sum(nil), err
 }
 
 // apply applies the entries of a segment that ends at a region time. If until may fall among them,

@@ -12,6 +12,7 @@
 package continuous
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -61,18 +62,68 @@ func leads(entries []entry, from, to uint64) bool {
 	return from == to
 }
 
-func decodeEntries(body []byte, h *backup.Header) (entries []entry, err error) {
-	mode, err := cbor.DecOptions{MaxArrayElements: maxQueue / entryOverhead}.DecMode()
+// batchSize is how many bytes of entries are decoded at a time. A segment can be larger than the
+// state.
+const batchSize = 256 << 10
+
+// decodeEntries hands the entries of a segment's body to use, in batches. They are complete only if
+// it returns nil.
+func decodeEntries(body io.Reader, h *backup.Header, use func([]entry) error) error {
+	mismatch := errors.New("its entries do not match its header")
+	decoder, count, err := openArray(body)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if err := mode.Unmarshal(body, &entries); err != nil {
-		return nil, err
+	at := h.Segment.After
+	for count > 0 {
+		var batch []entry
+		for size := 0; count > 0 && size < batchSize; count-- {
+			var e entry
+			if err := decoder.Decode(&e); err != nil {
+				return err
+			}
+			batch = append(batch, e)
+			size += len(e.Data) + entryOverhead
+		}
+		last := batch[len(batch)-1].Index
+		if !leads(batch, at, last) || last > h.Index {
+			return mismatch
+		}
+		if err := use(batch); err != nil {
+			return err
+		}
+		at = last
 	}
-	if !leads(entries, h.Segment.After, h.Index) {
-		return nil, errors.New("its entries do not match its header")
+	switch err := decoder.Skip(); {
+	case err != nil && !errors.Is(err, io.EOF):
+		return err
+	case err == nil, at != h.Index:
+		return mismatch
 	}
-	return entries, nil
+	return nil
+}
+
+// openArray reads the head of a CBOR array, and returns a decoder of its elements and their number.
+func openArray(from io.Reader) (decoder *cbor.Decoder, count uint64, err error) {
+	const (
+		null      = 0xf6
+		majorType = 0xe0
+		array     = 0x80
+	)
+	head := make([]byte, 1)
+	if _, err := io.ReadFull(from, head); err != nil {
+		return nil, 0, err
+	}
+	if head[0] == null { // a heartbeat
+		return cbor.NewDecoder(from), 0, nil
+	}
+	if head[0]&majorType != array {
+		return nil, 0, errors.New("it has no list of entries")
+	}
+	head[0] &^= majorType // the length is then an unsigned integer
+	decoder = cbor.NewDecoder(io.MultiReader(bytes.NewReader(head), from))
+	err = decoder.Decode(&count)
+	return decoder, count, err
 }
 
 // segmentName is CHAIN.NUMBER.LAST-INDEX.segment.
