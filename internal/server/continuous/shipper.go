@@ -21,6 +21,7 @@ import (
 
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cluster/durable"
+	"github.com/trentkms/trent/cluster/notify"
 	"github.com/trentkms/trent/fsm"
 )
 
@@ -74,8 +75,8 @@ type Shipper struct {
 	// cutting and draining are locks that a context can give up waiting for.
 	cutting, draining *semaphore.Weighted
 
-	mu      sync.Mutex // held while the cursor changes
-	region  Region     // nil before Start
+	mu      notify.Turn // held while the cursor changes, which waits for the HSM
+	region  Region      // nil before Start
 	local   func() *fsm.State
 	lastCut time.Time
 	closed  bool
@@ -84,6 +85,7 @@ type Shipper struct {
 // Open reads the spool. A spool that cannot be read costs a new chain, and keeps no node from starting.
 func Open(cfg Config) *Shipper {
 	s := &Shipper{cfg: cfg, wake: make(chan struct{}, 1), wanted: make(chan struct{}, 1), opened: time.Now()}
+	s.mu = notify.NewTurn()
 	s.cutting, s.draining = semaphore.NewWeighted(1), semaphore.NewWeighted(1)
 	s.spool.dir, s.spool.writeFile = cfg.Dir, durable.WriteFile
 	if err := s.spool.load(); err != nil {
