@@ -80,6 +80,9 @@ var heavyOperator = map[string]heavy{
 	"PUT /v1/confirmations":           refusedFor("error", `{"required":true}`),
 	"POST /v1/confirmations/{id}":     refusedFor("error", ""),
 	"DELETE /v1/confirmations/{id}":   refusedFor("error", ""),
+	"GET /v1/backup/prune-basis":      refusedFor("no backup target", ""),
+	"POST /v1/backup/prunes":          sends(`{"target":"` + strings.Repeat("t", 1024) + `"}`),
+	"POST /v1/rehearsals":             refusedFor("no receipt", `{"receipt":"`+strings.Repeat(".", 100_000)+`"}`),
 	"POST /v1/recovery-keys":          refusedFor("error", `"`+strings.Repeat("A", 100_000)+`"`),
 	"DELETE /v1/recovery-keys/{name}": refusedFor("error", ""),
 }

@@ -102,6 +102,30 @@ groups:
         annotations:
           summary: "The last good snapshot of the region is {{ $value | humanizeDuration }} old"
           runbook_url: docs/operations/alerts.md#trentsnapshotold
+      - alert: TrentBackupFailing
+        expr: max by (region) (trent_backup_state{state="failing"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "An upload or a verification of the region's backup fails; trent operator status has the error"
+          runbook_url: docs/operations/alerts.md#trentbackupfailing
+      - alert: TrentBackupNotVerified
+        expr: min by (region) (sum without (state) (trent_backup_state{state=~"pending|unknown|unverified"})) == 1
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "Nothing shows that the region's backup can be restored"
+          runbook_url: docs/operations/alerts.md#trentbackupnotverified
+      - alert: TrentBackupStale
+        # For continuous backup that is verified hourly. Set it to three times verify_every.
+        expr: |
+          time() - max by (region) (trent_backup_restorable_timestamp_seconds > 0) > 3 * 3600
+            and on (region) count by (region) (trent_backup_covered_timestamp_seconds)
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The region is known to be restorable only up to {{ $value | humanizeDuration }} ago"
+          runbook_url: docs/operations/alerts.md#trentbackupstale
       - alert: TrentBackupBehind
         expr: trent_backup_unshipped_age_seconds > 60
         for: 2m

@@ -45,6 +45,34 @@ tests:
       - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 22m, exp_samples: [{value: 0}]}
       - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 3h, exp_samples: [{value: 0}]}
 
+  - name: a backup is verified, fails, cannot be verified, or falls behind
+    interval: 1m
+    input_series:
+      # One upload fails, and a node restarts.
+      - {series: 'trent_backup_state{region="good",instance="a1",state="failing"}', values: '0x20 1 0x280'}
+      - {series: 'trent_backup_state{region="good",instance="a1",state="pending"}', values: '0x40 1x5 0x260'}
+      - {series: 'trent_backup_restorable_timestamp_seconds{region="good",instance="a1"}', values: '1+60x300'}
+      - {series: 'trent_backup_covered_timestamp_seconds{region="good",instance="a1"}', values: '0+60x300'}
+      - {series: 'trent_backup_state{region="refused",instance="b1",state="failing"}', values: '1x300'}
+      - {series: 'trent_backup_restorable_timestamp_seconds{region="refused",instance="b1"}', values: '1x300'}
+      - {series: 'trent_backup_covered_timestamp_seconds{region="refused",instance="b1"}', values: '0+60x300'}
+      - {series: 'trent_backup_state{region="write-only",instance="c1",state="unknown"}', values: '1x300'}
+      - {series: 'trent_backup_state{region="write-only",instance="c1",state="pending"}', values: '0x300'}
+      - {series: 'trent_backup_restorable_timestamp_seconds{region="write-only",instance="c1"}', values: '0x300'}
+      - {series: 'trent_backup_covered_timestamp_seconds{region="write-only",instance="c1"}', values: '0+60x300'}
+      # Without segments, a backup is as old as its last snapshot.
+      - {series: 'trent_backup_restorable_timestamp_seconds{region="snapshots",instance="d1"}', values: '1x300'}
+    promql_expr_test:
+      - expr: 'count by (alertname, region) (max_over_time(ALERTS{alertstate="firing"}[6m]))'
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="TrentBackupFailing",region="refused"}', value: 1}]
+      - expr: 'count by (alertname, region) (max_over_time(ALERTS{alertstate="firing"}[4h]))'
+        eval_time: 4h
+        exp_samples:
+          - {labels: '{alertname="TrentBackupFailing",region="refused"}', value: 1}
+          - {labels: '{alertname="TrentBackupStale",region="refused"}', value: 1}
+          - {labels: '{alertname="TrentBackupNotVerified",region="write-only"}', value: 1}
+
   - name: regions are not compared with each other
     interval: 1m
     input_series:

@@ -1,5 +1,6 @@
 // What needs attention in the account and the region. Each check fails on its own, so a user sees what they may.
 
+import { backupProblem } from './backup.js';
 import { ServiceError, iam, isOperator, kms, now, operator } from './client.js';
 import { certificates } from './coming.js';
 import { certificateExpiries, tokenExpiries } from './credentials.js';
@@ -125,9 +126,11 @@ async function unusedAccessKeys(unchecked) {
 /** @type {Check} */
 async function nodes() {
   if (!await isOperator()) return []; // only operators expect to see nodes
-  const [members, told] = await Promise.all(['/v1/members', '/v1/nodes'].map(operator));
+  const [members, told, status] = await Promise.all(['/v1/members', '/v1/nodes', '/v1/status'].map(operator));
   /** @type {Item[]} */
   const problems = problemsOf(members, told).map((text) => ({ mood: 'bad', text: own(text), to: '#/region', remedy: 'See the nodes' }));
+  const trouble = backupProblem(status.backup);
+  if (trouble) problems.push({ mood: trouble.mood, text: own(trouble.text), to: '#/region', remedy: 'See the backup' });
   return problems.concat(certificates(told.nodes).filter((c) => !c.renews && millis(c.at) < now() + 30 * day)
     .map((c) => ({ mood: 'warn', text: [c.about, `: a certificate expires ${relative(c.at)}`], to: '#/coming', remedy: 'See what expires' })));
 }

@@ -121,6 +121,7 @@ export const readsMetadata = {
     'GetClientSettings',
     'GetDebugBundle',
     'GetDomainKeyRotation',
+    'GetPruneBasis',
     'GetStatus',
     'GetUsage',
     'ListAccounts',

@@ -2,6 +2,7 @@
 
 import { current, isOperator, kms, node, operator } from './client.js';
 import { attention } from './attention.js';
+import { backupBadge } from './backup.js';
 import { ranking } from './chart.js';
 import { fill, h, own } from './dom.js';
 import { number, word } from './format.js';
@@ -27,7 +28,8 @@ export function overview() {
 async function nodes() {
   const [status, members] = await Promise.all(['/v1/status', '/v1/members'].map(operator));
   return [h('ul', { class: 'nodes' }, members.map((/** @type {any} */ m) =>
-    h('li', null, h('a', { href: '#/region' }, own(m.address === m.id ? `Node ${m.id.slice(0, 8)}` : m.address)), nodeState(m)))), risks(status)];
+    h('li', null, h('a', { href: '#/region' }, own(m.address === m.id ? `Node ${m.id.slice(0, 8)}` : m.address)), nodeState(m))),
+  h('li', null, h('a', { href: '#/region' }, 'Backup'), backupBadge(status.backup))), risks(status)];
 }
 
 const firstSteps = () => card('No keys yet',

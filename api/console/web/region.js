@@ -1,5 +1,6 @@
 // The region, for its operators.
 
+import { backupFacts, backupProblem } from './backup.js';
 import { node, now, operator } from './client.js';
 import { h, own } from './dom.js';
 import { day, number, relative, size, time } from './format.js';
@@ -29,7 +30,7 @@ export const region = () => h('div', null, head('Region', `${node.region}, serve
   // A single node of trent dev has no cluster port.
   const alone = Boolean(node.socket) && members.length === 1 && Object.keys(node.regions ?? {}).length < 2;
   return [
-    summary(members, problemsOf(members, { nodes, silent })),
+    summary(members, problemsOf(members, { nodes, silent }), status.backup),
     card('Nodes', table('Nodes', ['Node', 'Role', 'Behind by', 'HSM', 'Free space', 'Version'], members.map((/** @type {any} */ m) => row(m, told.get(m.id), status))),
       !alone && commands(['Let another node join', 'trent operator join-token create'], ['Transfer leadership', 'trent operator step-down'], ['Remove a node', 'trent operator remove NODE']),
       commands(['Collect the information for a bug report', 'trent operator debug bundle FILE.tar.gz'])),
@@ -38,7 +39,7 @@ export const region = () => h('div', null, head('Region', `${node.region}, serve
         ['In use', `version ${status.domainKey}`], status.rotation && ['Rotation', own(status.rotation.phase)],
         ['Recovery keys', keys?.length ? keys.map((/** @type {any} */ k) => h('div', null, own(k.name))) : badge('None: a restore needs an HSM of this region', 'warn')],
       ]), !node.socket && commands(['What the HSM can do', 'trent operator hsm']), commands(['Rotate the domain key', 'trent operator rotate-domain-key'], ['Make a recovery key', 'trent operator recovery-key generate FILE'])]),
-      card('Snapshots', snapshots([...told.values()]), commands(['Save one now', 'trent operator snapshot save FILE'], ['Verify one', 'trent operator snapshot verify FILE'])))),
+      card('Backup', backupFacts(status.backup), h('h3', null, 'Snapshots'), snapshots([...told.values()], status.backup?.state === 'verified'), commands(['Save one now', 'trent operator snapshot save FILE'], ['Verify one', 'trent operator snapshot verify FILE'])))),
     h('div', { class: 'cards top-aligned' },
       part('Quotas', '/v1/quotas?use=1', (q) => [table('Quotas', ['Quota', 'Most in use', 'Limit'], q.Quotas.map((/** @type {any} */ x) => [own(x.QuotaName), used(x), number(x.Value)])),
         commands(['Change one', 'trent operator quotas set NAME VALUE'])]),
@@ -90,10 +91,16 @@ export function problemsOf(members, { nodes, silent = {} }) {
 /**
  * @param {any[]} members
  * @param {string[]} problems
+ * @param {import('./backup.js').Backup} [backup]
  */
-function summary(members, problems) {
-  if (!problems.length) return h('div', { class: 'notice good', role: 'status' }, members.length === 1 ? 'Healthy, but not redundant. Add two nodes.' : `All ${members.length} nodes are healthy.`);
-  return h('div', { class: 'notice bad', role: 'alert' }, h('ul', null, problems.map((text) => h('li', null, own(text)))));
+function summary(members, problems, backup) {
+  const trouble = backupProblem(backup);
+  if (!problems.length && trouble?.mood !== 'bad') {
+    const healthy = members.length === 1 ? 'Healthy, but not redundant. Add two nodes.' : `All ${members.length} nodes are healthy.`;
+    return h('div', { class: `notice ${trouble ? 'warn' : 'good'}`, role: 'status' }, healthy, trouble && [' ', own(trouble.text)]);
+  }
+  const all = trouble ? [...problems, trouble.text] : problems;
+  return h('div', { class: 'notice bad', role: 'alert' }, h('ul', null, all.map((text) => h('li', null, own(text)))));
 }
 
 /**
@@ -130,14 +137,17 @@ function space(disks) {
   return disks.map((d) => h('div', { class: d.low ? 'alarm' : '' }, size(d.freeBytes), h('span', { class: 'quiet' }, ` for ${d.for}`)));
 }
 
-/** @param {Told[]} nodes */
-function snapshots(nodes) {
+/**
+ * @param {Told[]} nodes
+ * @param {boolean} verified whether the backup is: a recent snapshot alone proves nothing
+ */
+function snapshots(nodes, verified) {
   const saving = nodes.filter((n) => n.snapshots);
   if (!saving.length) return notice('No node saves snapshots automatically. Set that up with a backup block in the nodes’ configuration, or save them from elsewhere.');
   return facts(saving.map((n) => {
     const { savedAt, everySeconds } = /** @type {{savedAt?: string, everySeconds: number}} */ (n.snapshots);
     const late = !savedAt || Date.now() - Date.parse(savedAt) > 2000 * everySeconds;
-    return [`Node ${n.id.slice(0, 8)}`, savedAt ? [badge(relative(savedAt), late ? 'bad' : 'good'), ' ', time(savedAt)] : badge('None yet', 'bad')];
+    return [`Node ${n.id.slice(0, 8)}`, savedAt ? [badge(relative(savedAt), late ? 'bad' : verified ? 'good' : undefined), ' ', time(savedAt)] : badge('None yet', 'bad')];
   }));
 }
 

@@ -9,6 +9,8 @@ import (
 func backupCommand() *cobra.Command {
 	return cli.Group("backup", "Manage the backups in a target",
 		backupListCommand(),
+		backupPruneCommand(),
+		backupRemoveClusterCommand(),
 		backupVerifyCommand(),
 	)
 }

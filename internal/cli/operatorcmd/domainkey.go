@@ -180,7 +180,7 @@ func listed[T any](all []T) string {
 func recoveryKeyCommand() *cobra.Command {
 	return cli.Group("recovery-key", "Manage offline keys that decrypt snapshots if all HSMs are lost",
 		recoveryGenerateCommand(), ceremonyCommand(), recoveryRegisterCommand(), recoveryListCommand(), verifyShareCommand(), rehearseCommand(),
-		replaceRecoveryCommand(), recoveryRemoveCommand())
+		recordRehearsalCommand(), replaceRecoveryCommand(), recoveryRemoveCommand())
 }
 
 // recoveryMade is the output of recovery-key generate.

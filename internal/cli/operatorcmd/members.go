@@ -192,6 +192,9 @@ certificate  %s
 domain key   version %d%s
 `, region, s.NodeID, s.Version, s.Health, role, cli.Count(s.Voters, "voter"), cmp.Or(s.LeaderID, "none"), until,
 		s.DomainKey, rotationWord(s.Rotation))
+	if err == nil {
+		err = printBackupSummary(w, s.Backup)
+	}
 	if err == nil && verbose {
 		_, err = fmt.Fprintf(w, "cluster      %s\nraft         term %d, applied index %d, last index %d\nregion time  %s\n",
 			s.ClusterID, s.Term, s.AppliedIndex, s.LastIndex, s.RegionTime.Format(time.RFC3339Nano))

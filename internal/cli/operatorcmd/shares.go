@@ -204,11 +204,16 @@ func rehearseCommand() *cobra.Command {
 				return err
 			}
 			var snapshot *restore.Snapshot
+			var receipt string
 			opens := "Pass a snapshot to prove that it can decrypt the region's data."
 			if len(args) > 0 {
 				progress := cli.NewProgress(cmd)
 				progress.Show("Decrypting and verifying the snapshot")
-				snapshot, err = restore.Inspect(args[0], func(file *backup.File) ([]byte, error) { return region.OpenBackupOffline(cmd.Context(), file, key) })
+				var header *backup.Header
+				snapshot, err = restore.Inspect(args[0], func(file *backup.File) ([]byte, error) {
+					header = &file.Header
+					return region.OpenBackupOffline(cmd.Context(), file, key)
+				})
 				progress.Clear()
 				if err != nil {
 					return fmt.Errorf("%s is intact, but cannot decrypt the snapshot: %w", name, err)
@@ -218,10 +223,18 @@ func rehearseCommand() *cobra.Command {
 						return fmt.Errorf("%s cannot restore this snapshot: it lacks version %d of the domain key. Save a new one once the rotation has ended", name, d.Version)
 					}
 				}
+				receipt, err = rehearsalReceipt(cmd.Context(), key, name, header)
+				if err != nil {
+					return err
+				}
 				opens = fmt.Sprintf("It decrypts the snapshot of %s at index %d, with %s. Nothing was restored.", snapshot.Region, snapshot.Index, cli.Count(snapshot.Keys, "key"))
 			}
 			if form == cli.FormatJSON {
-				return encode(cmd.OutOrStdout(), map[string]any{"name": name, "snapshot": snapshot})
+				return encode(cmd.OutOrStdout(), map[string]any{"name": name, "snapshot": snapshot, "receipt": receipt})
+			}
+			if receipt != "" {
+				return terminal.Say(cmd.OutOrStdout(), "ok: %s is intact. %s\nTo have the region's status show the date, run on a node:\n"+
+					"  trent operator recovery-key record-rehearsal %s\n", name, opens, receipt)
 			}
 			return terminal.Say(cmd.OutOrStdout(), "ok: %s is intact. %s\n", name, opens)
 		},

@@ -78,6 +78,9 @@ func TestNoOptionStandsForYes(t *testing.T) {
 		"--config": conf, "--socket": socket, "--endpoint": remote.URL, "--format": "json", "--recovery-key": public,
 	}
 	for _, cmd := range withYes(Command()) {
+		if cmd.Name() == "remove-cluster" { // it acts in a target: see TestPruneAndRemoveCluster
+			continue
+		}
 		run := func(wantDone bool, more ...string) error {
 			t.Helper()
 			args, before := slices.Concat(strings.Fields(cmd.CommandPath()), needs[cmd.CommandPath()], more), done()

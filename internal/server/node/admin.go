@@ -85,6 +85,7 @@ func (n *Node) adminStatus(ctx context.Context) operator.Status {
 	}
 	s.Rehearsal = n.rehearsal
 	s.Risks, s.RisksUnchecked = n.risks()
+	s.Backup = n.backupSummary()
 	if d := n.cluster.State().ActiveDomainKey(); d != nil {
 		s.DomainKey = d.Version
 	}

@@ -69,6 +69,7 @@ func (n *Node) openBackups() {
 		return
 	}
 	if n.target != nil {
+		n.pruning.due = make(chan struct{}, 1)
 		n.verifier = continuous.NewVerifier(continuous.VerifierConfig{
 			Target: n.target, Region: n.service, Local: n.cluster.State, Open: n.openBackupKey, Shipper: n.shipper,
 		})
@@ -93,6 +94,9 @@ func (n *Node) startBackups() {
 	}
 	if n.shipper != nil {
 		n.shipper.Start(n.life, n.service, n.cluster.State)
+	}
+	if n.target != nil {
+		go n.followVerifications(n.life)
 	}
 	n.backups.Start(n.life, last)
 }

@@ -20,7 +20,7 @@ import (
 const verifyKeepAlive = 10 * time.Second
 
 // afterVerification is called after each verification of the target, passed or not.
-func (n *Node) afterVerification(context.Context, *continuous.Verification) {}
+func (n *Node) afterVerification(context.Context, *continuous.Verification) { n.pruneSoon() }
 
 // openBackupKey opens the key of a file in the target with the node's HSM.
 func (n *Node) openBackupKey(ctx context.Context, d *backup.DomainKey, f *backup.File) ([]byte, error) {

@@ -96,3 +96,16 @@ func (n *Node) AuditStatus() audit.Status { return n.audit.Status() }
 
 // ShareAuditLog counts a record of another account, which then has a share of the audit log.
 func (n *Node) ShareAuditLog() { n.limits.audit.Wrote("444455556666", "", 1) }
+
+// Overdue and TimeDoubted decide without a node.
+var (
+	Overdue     = overdue
+	TimeDoubted = timeDoubted
+)
+
+// VerifyTarget and MaintainTarget do what a node that works does by itself.
+func (n *Node) VerifyTarget(ctx context.Context)   { n.verifier.Verify(ctx, 0) }
+func (n *Node) MaintainTarget(ctx context.Context) { n.maintainTarget(ctx) }
+
+// AgeRefusedDeletion makes the next attempt to delete due.
+func (n *Node) AgeRefusedDeletion() { n.pruning.refused = n.pruning.refused.Add(-deleteAgain) }

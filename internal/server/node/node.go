@@ -87,6 +87,7 @@ type Node struct {
 	target        target.Target        // nil if there is none, or only a command
 	verifier      *continuous.Verifier // nil if target is
 	backups       *continuous.Schedule // nil without a backup block
+	pruning       pruning
 	others        others
 	peers         atomic.Pointer[peerRisks]
 	started       time.Time

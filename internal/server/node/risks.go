@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -41,8 +42,9 @@ const (
 
 // peerRisks is what the last round has shown of the other nodes.
 type peerRisks struct {
-	found map[string][]operator.Risk // by node; one that did not answer is missing
-	dead  []string                   // voters
+	found   map[string][]operator.Risk // by node; one that did not answer is missing
+	dead    []string                   // voters
+	backups map[string]peerBackup
 }
 
 func (n *Node) peerRisks() peerRisks {
@@ -92,6 +94,7 @@ func hasRisk(all []operator.Risk, name string) bool {
 }
 
 func (n *Node) serveRisks() {
+	n.serveBackupReport()
 	n.members.ServeAtNode(methodNodeRisks, func(context.Context, string, []byte) ([]byte, error) {
 		return json.Marshal(n.ownRisks(ofAllNodes, ofNode))
 	})
@@ -108,7 +111,10 @@ func (n *Node) askRisks(ctx context.Context) {
 	var p peerRisks
 	others := toAll(n, struct{}{})
 	maps.DeleteFunc(others, func(id string, _ struct{}) bool { return id == n.cluster.Identity().NodeID })
+	var asking sync.WaitGroup
+	asking.Go(func() { p.backups = n.askBackups(ctx, others) })
 	p.found, _ = askNodes[[]operator.Risk](ctx, n, factsTimeout, methodNodeRisks, others)
+	asking.Wait()
 	if len(p.found) < len(others) { // nodes of earlier releases are alive, and do not know the call
 		limit, cancel := context.WithTimeout(ctx, factsTimeout)
 		defer cancel()

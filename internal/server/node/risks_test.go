@@ -74,7 +74,7 @@ func TestRisksOfOneNode(t *testing.T) {
 			f.Listeners[0].TLSBefore = true
 			f.Routes = []config.Route{{Host: "xks.invalid", Accounts: &[]string{f.Account}}}
 			f.Backup = &config.Backup{Interval: time.Hour, Directory: t.TempDir(), Keep: 1, Command: []string{"true"}}
-		}, []string{"no_recovery_key", "too_few_voters"}},
+		}, []string{"no_recovery_key", "backup_not_verified", "too_few_voters"}},
 	} {
 		f := nodetest.Config(t)
 		c.change(f)
@@ -164,17 +164,30 @@ func TestRisksOfTwoNodes(t *testing.T) {
 	b.AddCertificate(time.Now().Add(-80*24*time.Hour), time.Now().Add(10*24*time.Hour))
 	a.AskRisks(ctx)
 	want := []string{
-		"no_recovery_key", "too_few_voters", "even_voters", "pin_beside_token",
+		"no_recovery_key", "backup_not_verified", "too_few_voters", "even_voters", "pin_beside_token",
 		"other:pin_beside_token", "other:plain_http", "other:certificate_expiring",
 	}
 	if diff := cmp.Diff(want, risksOf(t, a)); diff != "" {
 		t.Errorf("risks with both nodes (-want +got):\n%s", diff)
 	}
+	wantBackup(t, a, operator.BackupUnverified, "")
+
+	// The node without a backup block shows the other's error, also once that node is down.
+	second.Backup.Command = []string{"sh", "-c", "echo the bucket is full; exit 1"}
+	if err := b.SaveSnapshot(ctx); err == nil {
+		t.Fatal("SaveSnapshot with a command that fails = nil, want an error")
+	}
+	a.AskRisks(ctx)
+	wantBackup(t, a, operator.BackupFailing, "the bucket is full")
+	if got := risksOf(t, a); !slices.Contains(got, "backup_failing") {
+		t.Errorf("risks while uploads fail = %v, want backup_failing", got)
+	}
 	stop()
 	a.AskRisks(ctx)
+	wantBackup(t, a, operator.BackupUnknown, "the bucket is full")
 	want = []string{
-		"no_recovery_key", "no_recent_backup", "backup_not_shipped", "dead_voter", "too_few_voters", "even_voters",
-		"pin_beside_token", "unchecked",
+		"no_recovery_key", "no_recent_backup", "backup_not_shipped", "backup_not_verified", "dead_voter",
+		"too_few_voters", "even_voters", "pin_beside_token", "unchecked",
 	}
 	if diff := cmp.Diff(want, risksOf(t, a)); diff != "" {
 		t.Errorf("risks with one node down (-want +got):\n%s", diff)

@@ -38,6 +38,7 @@ type Node interface {
 	sealNode
 	snapshotsNode
 	verifyNode
+	retentionNode
 	quotasNode
 	auditNode
 }

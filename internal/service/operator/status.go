@@ -68,6 +68,8 @@ type Status struct {
 	// DomainKey is the active version of the domain key, Rotation its latest rotation.
 	DomainKey uint32                     `json:"domainKey,omitempty"`
 	Rotation  *membership.RotationStatus `json:"rotation,omitempty"`
+	// Backup is nil from a node of release 0.3.0 or earlier.
+	Backup *BackupSummary `json:"backup,omitempty"`
 	// Risks is nil from a node of release 0.2.0. RisksUnchecked are the nodes whose own risks are missing.
 	Risks          []Risk   `json:"risks"`
 	RisksUnchecked []string `json:"risksUncheckedNodes,omitempty"`
