@@ -55,6 +55,7 @@ var heavyOperator = map[string]heavy{
 	"PUT /v1/guardrails/{account}":    refusedFor("does not have the account", heaviestGuardrail()),
 	"DELETE /v1/guardrails/{account}": refusedFor("does not have the account", ""),
 	"POST /v1/key-policy/reset":       refusedFor("give the ARN", `{"key":"`+strings.Repeat("k", 100_000)+`"}`),
+	"POST /v1/backup/bring-back":      refusedFor("give the ID or ARN", `{"key":"`+strings.Repeat("k", 100_000)+`"}`),
 	"POST /v1/certificates/approve":   refusedFor("there is no user", `{"user":"`+strings.Repeat("u", 100_000)+`"}`),
 	"POST /v1/services":               sends(`{"name":"ssm"}`),
 	"DELETE /v1/services/{name}":      refusedFor("error", ""),

@@ -12,5 +12,6 @@ func backupCommand() *cobra.Command {
 		backupPruneCommand(),
 		backupRemoveClusterCommand(),
 		backupVerifyCommand(),
+		bringBackCommand(),
 	)
 }

@@ -65,6 +65,8 @@ type replay struct {
 	// hashAtMark is the hash of the state at the index mark, if the replay has passed through it.
 	mark       uint64
 	hashAtMark [sha256.Size]byte
+	// see, if set, is shown the state after each entry. Its error ends the replay.
+	see func(*fsm.State) error
 }
 
 type seenEntry struct {
@@ -311,7 +313,7 @@ func (r *replay) apply(entries []entry, ends int64) error {
 		}
 		crosses := !r.reached && !before(ends, r.until)
 		setBack := r.reached && ends < r.Latest.Now()
-		if crosses || setBack {
+		if crosses || setBack || r.see != nil {
 			n = 1
 		}
 		batch := make([]*raft.Log, n)
@@ -322,6 +324,11 @@ func (r *replay) apply(entries []entry, ends int64) error {
 			return fmt.Errorf("it cannot be applied, maybe because a later version of Trent wrote it: %w", err)
 		}
 		r.Latest = r.machine.State()
+		if r.see != nil {
+			if err := r.see(r.Latest); err != nil {
+				return err
+			}
+		}
 		r.applied += n
 		r.hashIfMarked()
 		r.reached = !before(r.Latest.Now(), r.until)

@@ -242,14 +242,7 @@ func (v *Verifier) replay(ctx context.Context, c *Catalog, snapshot *File, mark 
 		st *fsm.State
 	)
 	err := c.Read(ctx, snapshot, func(from io.Reader) (err error) {
-		h, st, err = ReadSnapshot(from, snapshot.Path, func(f *backup.File) ([]byte, error) {
-			for i, d := range f.Header.DomainKeys {
-				if d.Version == f.Header.SealedUnder {
-					return open(&f.Header.DomainKeys[i], f)
-				}
-			}
-			return nil, fmt.Errorf("%w: it does not name the domain key version that it is sealed under", backup.ErrFile)
-		})
+		h, st, err = ReadSnapshot(from, snapshot.Path, OpenFunc(open).Snapshot)
 		return err
 	})
 	if err != nil {

@@ -91,6 +91,8 @@ type Node struct {
 	others        others
 	peers         atomic.Pointer[peerRisks]
 	started       time.Time
+	// bringingBack is held while the node reads a backup to bring something back.
+	bringingBack sync.Mutex
 	// life ends when the node begins to close.
 	life context.Context
 	end  context.CancelFunc

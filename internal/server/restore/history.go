@@ -33,6 +33,8 @@ type history struct {
 	// Keys and Materials were deleted; they are not brought back.
 	Keys      []fsm.KeyRef
 	Materials []fsm.MaterialRef
+	// BroughtBack are keys that an operator has brought back, which undoes an earlier deletion.
+	BroughtBack []fsm.KeyRef
 	// Revoked are changes that took something away from somebody. The restore gives it back, so they must be repeated. Lost are the other
 	// changes.
 	Revoked, Lost []Change
@@ -201,6 +203,9 @@ func (t *history) add(r *record) {
 	case ofKey && r.EventName == "DeleteKey": // a key is left out on no weaker evidence than this name
 		t.Keys = append(t.Keys, ref)
 		return
+	case ofKey && r.EventName == keyBroughtBack && r.byOperator():
+		t.Keys = slices.DeleteFunc(t.Keys, func(deleted fsm.KeyRef) bool { return deleted == ref })
+		t.BroughtBack = append(t.BroughtBack, ref)
 	case ofMaterial && effects.Has(effect.Destroys):
 		t.Materials = append(t.Materials, fsm.MaterialRef{Key: ref, ID: material})
 		return
@@ -218,6 +223,18 @@ func (t *history) add(r *record) {
 	}
 	c := Change{Time: r.EventTime, Index: r.index, Event: r.EventName, Resource: arn, Principal: r.UserIdentity.ARN, Request: r.Request}
 	t.list(c, effects, revokes(effects))
+}
+
+// keyBroughtBack names the record of a key that has returned from a backup.
+const keyBroughtBack = "BringBackKey"
+
+// forgetKept takes keys that were brought back off the lists of lost changes, if a state has them.
+func (t *history) forgetKept(st *fsm.State) {
+	kept := func(c Change) bool {
+		ref, _ := keyOfARN(c.Resource)
+		return c.Event == keyBroughtBack && st.Key(ref.Account, ref.ID) != nil
+	}
+	t.Lost, t.LostMaterial = slices.DeleteFunc(t.Lost, kept), slices.DeleteFunc(t.LostMaterial, kept)
 }
 
 // federation notes which region this one has federated with or unfederated from.

@@ -305,6 +305,7 @@ func (r *Options) judge(ctx context.Context, report *Report, from *continuous.Re
 	if len(t.Gaps) > 0 && report.Replay != nil {
 		t.Gaps = slices.Insert(t.Gaps, 0, "changes are unknown after "+report.Replay.Covered.Format(time.RFC3339))
 	}
+	t.forgetKept(st)
 	report.Reapply, report.Lost, report.Gaps = t.Revoked, t.Lost, t.Gaps
 	report.LostMaterial = t.LostMaterial
 	report.Complete, report.LogsEnd = len(t.Gaps) == 0, t.End
@@ -324,7 +325,7 @@ func (r *Options) judge(ctx context.Context, report *Report, from *continuous.Re
 	for _, m := range t.Materials {
 		report.NotRevived = append(report.NotRevived, fmt.Sprintf("material %x of key %s of account %s", m.ID, m.Key.ID, m.Key.Account))
 	}
-	return &fsm.Reincarnation{Keys: t.Keys, Materials: t.Materials, Above: from.Highest, NewCA: r.NewCA}, nil
+	return &fsm.Reincarnation{Keys: t.Keys, BroughtBack: t.BroughtBack, Materials: t.Materials, Above: from.Highest, NewCA: r.NewCA}, nil
 }
 
 // spare takes the named keys and their material off the lists of what stays deleted. It returns their ids, sorted.
@@ -346,6 +347,7 @@ func (t *history) spare(st *fsm.State, names []string) (ids []string, err error)
 			return ref.ID == id
 		}
 		t.Keys = slices.DeleteFunc(t.Keys, named)
+		t.BroughtBack = slices.DeleteFunc(t.BroughtBack, named)
 		t.Materials = slices.DeleteFunc(t.Materials, func(m fsm.MaterialRef) bool { return named(m.Key) })
 		switch {
 		case k == nil:

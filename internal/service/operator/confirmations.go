@@ -33,8 +33,9 @@ var (
 		}).irreversibleIf(always)
 	// It performs the request that waits, and so has the effects of all that can wait.
 	ConfirmAct = row("POST /v1/confirmations/{id}", "ConfirmAct", Named,
-		effect.Exports|effect.ReturnsCredential|effect.ChangesRights|effect.Destroys|effect.Changes,
-		"operator confirmations confirm", confirm)
+		effect.Exports|effect.ReturnsCredential|effect.ChangesRights|effect.Destroys|effect.Rescues|
+			effect.AddsMaterial|effect.Changes,
+		"operator confirmations confirm", confirm).takingLong()
 	WithdrawAct = row("DELETE /v1/confirmations/{id}", "WithdrawAct", Named,
 		effect.RevokesRights, "operator confirmations withdraw",
 		func(ctx context.Context, b *Backend, in ByID) (None, error) {

@@ -20,6 +20,7 @@ import (
 // alone are the requests of irreversible operations that need no second operator, by the options
 // that they have, and with ! those that they lack.
 var alone = []struct{ action, options, why string }{
+	{"BringBack", "DryRun", "it changes nothing"},
 	{"FederateRegion", "DryRun", "it changes nothing"},
 	{"ForgetRegion", "DryRun", "it changes nothing"},
 	{"ResetKeyPolicy", "DryRun", "it changes nothing"},

@@ -21,6 +21,9 @@ const (
 	maxBody = 1 << 20          // bytes
 )
 
+// LongTimeout is the time limit of operations that read a whole backup.
+const LongTimeout = 2 * time.Hour
+
 // Backend is what operations work on.
 type Backend struct {
 	Service *region.Service
@@ -39,6 +42,7 @@ type Node interface {
 	snapshotsNode
 	verifyNode
 	retentionNode
+	bringBackNode
 	quotasNode
 	auditNode
 }
@@ -54,6 +58,9 @@ func (b *Backend) Handler() http.Handler {
 	mux := http.NewServeMux()
 	for _, o := range table {
 		mux.HandleFunc(o.Pattern, func(w http.ResponseWriter, r *http.Request) {
+			if o.long { // a listener's limit is for short requests
+				_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(LongTimeout + timeout))
+			}
 			out, err := b.perform(o, r)
 			if stream, ok := out.(Stream); ok && err == nil {
 				stream(w, r)
@@ -79,7 +86,11 @@ var errNoCluster = errors.New("this node has no cluster block in its configurati
 // the outcome.
 func (b *Backend) perform(o *Operation, r *http.Request) (out any, err error) {
 	defer func() { b.log(r, out, err) }()
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	limit := timeout
+	if o.long {
+		limit = LongTimeout
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
 	defer clear(body)

@@ -59,6 +59,7 @@ type Operation struct {
 	token             func(request any) string // the secret that a request brings; nil if there is none
 	optionalBody      bool                     // no body means {}
 	needsCluster      bool                     // only a node with a cluster block serves it
+	long              bool                     // it may take LongTimeout
 	run               func(ctx context.Context, b *Backend, request any) (any, error)
 }
 
@@ -151,6 +152,11 @@ func (r Row[Request, Response]) withOptionalBody() Row[Request, Response] {
 
 func (r Row[Request, Response]) withCluster() Row[Request, Response] {
 	r.needsCluster = true
+	return r
+}
+
+func (r Row[Request, Response]) takingLong() Row[Request, Response] {
+	r.long = true
 	return r
 }
 

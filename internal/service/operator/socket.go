@@ -27,6 +27,9 @@ type AdminSocket struct {
 // typeAdminSocket is the type of the caller in audit records.
 const typeAdminSocket = "AdminSocket"
 
+// SocketOfNode and the node's ID name the caller of a request over the admin socket.
+const SocketOfNode = "admin socket of node "
+
 // socketKey marks the context of a request that came over the admin socket.
 type socketKey struct{}
 
@@ -107,7 +110,7 @@ func (x *socketCall) Authorize(r *pipeline.Request) error {
 
 // Perform implements pipeline.Operation.
 func (x *socketCall) Perform(_ context.Context, r *pipeline.Request) (any, error) {
-	ctx := region.WithAsker(x.q.Context(), region.Asker{By: "admin socket of node " + x.socket.NodeID, RequestID: r.ID})
+	ctx := region.WithAsker(x.q.Context(), region.Asker{By: SocketOfNode + x.socket.NodeID, RequestID: r.ID})
 	x.response.Perform(r, x.socket.Handler, x.q.WithContext(context.WithValue(ctx, socketKey{}, true)))
 	return nil, nil
 }

@@ -33,6 +33,9 @@ const (
 
 var types = []string{TypeSymmetricKey, TypeSecretData, TypePublicKey, TypePrivateKey, TypeKeyValue}
 
+// Types returns all types of secrets.
+func Types() []string { return slices.Clone(types) }
+
 // Types of attributes. Each value has one text, so equal values are equal attributes.
 const (
 	Text        = "Text"
