@@ -89,7 +89,11 @@ func TestMemory(t *testing.T) {
 	c, _, dir := l.enrol("nas")
 	s, nobody := l.connect(dir, 4), l.identity()
 	s.want("Create "+newAES, created)
-	s.want("Register "+largest["Register"]+" TemplateAttribute{"+strings.Repeat("@x-a='"+strings.Repeat("v", 200)+" ", 240)+"}", "ok UID=$2")
+	var attributes strings.Builder
+	for i := range 240 { // equal ones would be stored once
+		fmt.Fprintf(&attributes, "@x-%d='%0200d ", i, i)
+	}
+	s.want("Register "+largest["Register"]+" TemplateAttribute{"+attributes.String()+"}", "ok UID=$2")
 	l.fill(c.Keyring, 4000)
 	var rows []string
 	for event := range kmip.Events() {
