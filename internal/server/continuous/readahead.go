@@ -3,6 +3,7 @@ package continuous
 import (
 	"context"
 	"io"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -23,8 +24,11 @@ type readAhead struct {
 // take returns a file's contents if it was fetched ahead, or begins the next batch. A file that is
 // too large or has failed is left to the caller, who then gets the target's own error.
 func (a *readAhead) take(ctx context.Context, c *Catalog, f *File) (body []byte, ok bool) {
-	if len(a.next) > 0 && a.next[0] == f {
-		a.fetchBatch(ctx, c)
+	if a.fetched[f] == nil {
+		if i := slices.Index(a.next, f); i >= 0 { // a replay may have passed over some
+			a.next = a.next[i:]
+			a.fetchBatch(ctx, c)
+		}
 	}
 	body, ok = a.fetched[f]
 	if ok {
