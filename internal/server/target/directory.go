@@ -15,7 +15,8 @@ import (
 )
 
 // Directory is a target in the file system, such as a mount of another machine's disk. Put does not
-// create the directory: a missing one may be a mount that has failed.
+// create the directory: a missing one may be a mount that has failed. Calls end with their context,
+// also while the mount hangs.
 type Directory string
 
 // Put implements Target.
@@ -23,10 +24,13 @@ func (d Directory) Put(ctx context.Context, name string, body io.ReadSeeker) err
 	if err := check(ctx, name); err != nil {
 		return err
 	}
-	return durable.Replace(d.Locate(name), func(to *os.File) error {
-		_, err := io.Copy(to, body)
-		return err
+	_, err := attempt(ctx, d, func() (any, error) {
+		return nil, durable.Replace(d.Locate(name), func(to *os.File) error {
+			_, err := io.Copy(to, cancelable{ctx, body})
+			return err
+		})
 	})
+	return err
 }
 
 // Get implements Target.
@@ -34,15 +38,20 @@ func (d Directory) Get(ctx context.Context, name string) (io.ReadCloser, error) 
 	if err := check(ctx, name); err != nil {
 		return nil, err
 	}
-	f, err := os.Open(d.Locate(name))
+	// The garbage collector closes a file that opens too late.
+	f, err := attempt(ctx, d, func() (*os.File, error) { return os.Open(d.Locate(name)) })
 	if err != nil {
 		return nil, err
 	}
-	return f, nil
+	return &mountedFile{ctx: ctx, dir: d, file: f}, nil
 }
 
 // List implements Target.
 func (d Directory) List(ctx context.Context) ([]Object, error) {
+	return attempt(ctx, d, func() ([]Object, error) { return d.walk(ctx) })
+}
+
+func (d Directory) walk(ctx context.Context) ([]Object, error) {
 	var all []Object
 	err := fs.WalkDir(os.DirFS(string(d)), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil && name == "lost+found" { // of a file system that is mounted here; only root may read it
@@ -75,10 +84,11 @@ func (d Directory) Delete(ctx context.Context, name string) error {
 	if err := check(ctx, name); err != nil {
 		return err
 	}
-	if err := os.Remove(d.Locate(name)); !errors.Is(err, fs.ErrNotExist) {
-		return err
+	_, err := attempt(ctx, d, func() (any, error) { return nil, os.Remove(d.Locate(name)) })
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // Versioning implements Target. Snapshots of the file system are out of Trent's sight.
