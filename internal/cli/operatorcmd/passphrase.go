@@ -2,6 +2,7 @@ package operatorcmd
 
 import (
 	"bytes"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"io"
@@ -91,17 +92,39 @@ func readRecoveryKey(cmd *cobra.Command, path, passphraseFile string) (*recovery
 	return openRecoveryKey(cmd, file, given)
 }
 
+// trimLine is what releases up to 0.3.0 did to a file with a passphrase.
+func trimLine(file []byte) []byte { return bytes.TrimRight(file, "\r\n") }
+
 func openRecoveryKey(cmd *cobra.Command, file, given []byte) (key *recovery.Key, err error) {
-	tries := 0
-	trim := func(b []byte) []byte { return bytes.TrimRight(b, "\r\n") }
-	err = passphrase.Try(given, trim, recovery.ErrPassphrase, func(secret []byte) (err error) {
-		tries++
+	err = passphrase.Try(given, trimLine, recovery.ErrPassphrase, func(secret []byte) (err error) {
 		key, err = recovery.Parse(file, secret)
-		return err
+		if err != nil {
+			return err
+		}
+		if note := noteOnTyping(given, secret); note != "" {
+			_ = terminal.Say(cmd.ErrOrStderr(), "%s\n", note)
+		}
+		return nil
 	})
-	if err == nil && tries > 1 {
-		_ = terminal.Say(cmd.ErrOrStderr(), "Note: this key's passphrase includes invisible bytes of the file that it was made with. "+
-			"Trent opens it with the typed text too; OpenSSL and releases before 0.4.0 do not.\n")
-	}
 	return key, err
+}
+
+// noteOnTyping says what a person must know who has only the text of a key's secret, on paper.
+func noteOnTyping(given, secret []byte) string {
+	text, _ := passphrase.Text(given) // nothing, if it is no text
+	defer clear(text)
+	matches := func(tried []byte) error {
+		if subtle.ConstantTimeCompare(tried, secret) != 1 {
+			return recovery.ErrPassphrase
+		}
+		return nil
+	}
+	const invisible = "this key's passphrase includes invisible bytes of the file that it was made with. "
+	switch {
+	case matches(text) == nil:
+		return ""
+	case passphrase.Try(text, trimLine, recovery.ErrPassphrase, matches) == nil:
+		return "Note: " + invisible + "Trent opens it with the typed text too; OpenSSL and releases before 0.4.0 do not."
+	}
+	return "Warning: " + invisible + "Typed from paper, it may not open the key. Keep that file, and register a new recovery key."
 }

@@ -44,3 +44,20 @@ func TestPassphraseIsTheVisibleText(t *testing.T) {
 		}
 	}
 }
+
+// A key that opens by its file must not make a person trust the paper, unless that opens it too.
+func TestNoteOnTyping(t *testing.T) {
+	t.Parallel()
+	for file, want := range map[string]string{
+		"correct horse\n":       "",
+		"correct horse \r\n":    "Note",
+		"correct horse  \n":     "Warning",
+		"correct\u00a0horse\n":  "Warning",
+		"correct horse\nnote\n": "Warning",
+	} {
+		got, _, _ := strings.Cut(noteOnTyping([]byte(file), trimLine([]byte(file))), ":")
+		if got != want {
+			t.Errorf("noteOnTyping(a key that 0.3.0 made with %q) begins with %q, want %q", file, got, want)
+		}
+	}
+}
