@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -66,5 +67,15 @@ func TestTargetIsTried(t *testing.T) {
 			said, _, _ := strings.Cut(got, "AWS_SECRET")
 			t.Errorf("%s with %s says %q, want %q", c.command, c.settings, said, c.want)
 		}
+	}
+	if os.Geteuid() != 0 || runtime.GOOS != "linux" {
+		return
+	}
+	// What root can reach says nothing about the node's user.
+	if err := os.Chown(f.DataDir, 4711, 4711); err != nil {
+		t.Fatal(err)
+	}
+	if got := run("init", in(key)); !strings.Contains(got, "ca.pem: permission denied") {
+		t.Errorf("init with files that only root may read says %q, want a refusal", got)
 	}
 }

@@ -50,7 +50,8 @@ func initCommand() *cobra.Command {
 				return err
 			}
 			if !c.given() { // otherwise load has tested the target
-				if err := refuse(cmd, targetFindings(cmd.Context(), cfg)); err != nil {
+				try := func() error { return refuse(cmd, targetFindings(cmd.Context(), cfg)) }
+				if err := setup.AsOwner(cfg, try); err != nil {
 					return err
 				}
 			}
