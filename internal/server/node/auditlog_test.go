@@ -15,3 +15,11 @@ func TestHeadSignerWaitsForTheNode(t *testing.T) {
 		t.Errorf("got %v, want context.Canceled", err)
 	}
 }
+
+// No audit record expires before the node knows region time.
+func TestAuditAgeOfAnOpeningNode(t *testing.T) {
+	n := &Node{opened: make(chan struct{})}
+	if at := n.auditAgeAt(); !at.IsZero() {
+		t.Errorf("auditAgeAt = %v, want the zero time", at)
+	}
+}

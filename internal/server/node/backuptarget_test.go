@@ -32,3 +32,20 @@ func TestShipsToTarget(t *testing.T) {
 		}
 	}
 }
+
+// TestVerifiesByItself: verifications follow each other without a new snapshot or a request.
+func TestVerifiesByItself(t *testing.T) {
+	t.Parallel()
+	f := nodetest.Config(t)
+	f.Backup = &config.Backup{
+		Interval: time.Hour, VerifyEvery: 20 * time.Millisecond, Keep: 1, Directory: t.TempDir(), Target: t.TempDir(),
+	}
+	n := nodetest.Serve(t, f).Node
+	n.Work()
+	seen := map[time.Time]bool{}
+	nodetest.Wait(t, "four verifications", func() bool {
+		seen[n.BackupStatus().VerifiedAt] = true
+		delete(seen, time.Time{})
+		return len(seen) == 4
+	})
+}

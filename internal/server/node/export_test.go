@@ -60,6 +60,12 @@ func (n *Node) SaveSnapshot(ctx context.Context) error {
 // NeedsSnapshot reports whether a scheduled snapshot is due before its time.
 func (n *Node) NeedsSnapshot() bool { return n.outdated(n.lastSaved().Header) }
 
+// BackupStatus is what the node knows of its target.
+func (n *Node) BackupStatus() *operator.BackupStatus { return n.backupStatus() }
+
+// AuditAgeAt returns the time by which audit records expire.
+func (n *Node) AuditAgeAt() time.Time { return n.auditAgeAt() }
+
 // LastSaved returns the time of the last success as a node that starts finds it.
 func (n *Node) LastSaved() time.Time { return n.lastSaved().Taken }
 

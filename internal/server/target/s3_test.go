@@ -181,6 +181,34 @@ func TestRegion(t *testing.T) {
 	wantError(t, "List in the wrong region", err, "set the S3 region", nil)
 }
 
+// lastURL is a client that sends nothing.
+type lastURL string
+
+func (u *lastURL) Do(r *http.Request) (*http.Response, error) {
+	*u = lastURL(r.URL.Host + r.URL.Path)
+	return &http.Response{StatusCode: http.StatusNoContent, Header: http.Header{}, Body: http.NoBody}, nil
+}
+
+func TestPathStyle(t *testing.T) {
+	t.Parallel()
+	credentials := filepath.Join(t.TempDir(), "credentials")
+	write(t, credentials, "aws_access_key_id = a\naws_secret_access_key = 0123456789\n")
+	for want, o := range map[lastURL]target.S3Options{
+		"s3.example/backup/region/file":                 {Endpoint: "https://s3.example"},
+		"backup.s3.example/region/file":                 {Endpoint: "https://s3.example", PathStyle: new(false)},
+		"backup.s3.us-east-1.amazonaws.com/region/file": {},
+		"s3.us-east-1.amazonaws.com/backup/region/file": {PathStyle: new(true)},
+	} {
+		o.CredentialsFile = credentials
+		to := testutil.Must(target.Open(targettest.Location, o))(t)
+		var got lastURL
+		target.SendThrough(to, &got)
+		if err := to.Delete(t.Context(), "file"); got != want || err != nil {
+			t.Errorf("Delete = %v and asks %s, want %s", err, got, want)
+		}
+	}
+}
+
 func TestCredentialsFile(t *testing.T) {
 	t.Parallel()
 	s, to := serve(t)
