@@ -73,7 +73,8 @@ func TestSettingsShownElsewhere(t *testing.T) {
 		for _, name := range names {
 			field := fieldOf(name)
 			setting, _, _ := strings.Cut(field.Tag.Get("hcl"), ",")
-			if !regexp.MustCompile(`\b` + setting + ` += |\b` + field.Name + `\b`).MatchString(source) {
+			parsed := strings.TrimSuffix(field.Name, "Text") // such as Retention, of RetentionText
+			if !regexp.MustCompile(`\b` + setting + ` += |\b` + parsed + `(Text)?\b`).MatchString(source) {
 				t.Errorf("%s does not exist, or mentions neither %s nor its field %s", place, name, field.Name)
 			}
 		}
