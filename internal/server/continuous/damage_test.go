@@ -192,6 +192,23 @@ func (k *keeper) List(ctx context.Context) ([]target.Object, error) {
 	return all, err
 }
 
+// Get notes a file that another node has repaired between the listing and its verification.
+func (k *keeper) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	from, err := k.bucket.Get(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	content, err := io.ReadAll(from)
+	f, damage := backup.Open(bytes.NewReader(content))
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.listed != k.verified && k.listed.then.file(name) != nil && damage == nil && f.Check() == nil {
+		k.listed.then.store(name, content)
+		k.listed.since.store(name, content)
+	}
+	return io.NopCloser(bytes.NewReader(content)), err
+}
+
 func (k *keeper) record(_ context.Context, v *continuous.Verification) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
