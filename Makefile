@@ -149,7 +149,8 @@ bin/bench/trent-$(EARLIER):
 bench-programs: bin/bench/trent-$(EARLIER) ## build Trent, the benchmark and an earlier Trent like releases, into bin/bench
 	$(GO) build -trimpath -pgo cmd/trent/release.pgo -o bin/bench ./cmd/trent ./integration/bench
 
-FIGURES = bin/bench/bench -trent bin/bench/trent -keep bin/bench/regions -duration $(DURATION)
+# The servers inherit the environment, and the figures are those of the default collector.
+FIGURES = env -u GOGC -u GOMEMLIMIT bin/bench/bench -trent bin/bench/trent -keep bin/bench/regions -duration $(DURATION)
 figures: ## measure the programs of bench-programs for docs/reference/performance.md
 	$(FIGURES) -parts fleet -fleet-to 20000 -ops embedded -before bin/bench/trent-$(EARLIER) $(BENCH)
 	$(FIGURES) -parts nodes,accounts,schedule $(BENCH)
