@@ -8,6 +8,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"os"
 	"time"
 )
 
@@ -29,17 +30,19 @@ func (l linesListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	lines := linesConn{Conn: c, patient: patientOf(c)}
 	if secure, ok := c.(*tls.Conn); ok {
-		return &secureLinesConn{linesConn{Conn: c}, secure, l.log}, nil
+		return &secureLinesConn{lines, secure, l.log}, nil
 	}
-	return &linesConn{Conn: c}, nil
+	return &lines, nil
 }
 
 // linesConn is read by net/http, which changes the state only while no read is under way.
 type linesConn struct {
 	net.Conn
-	lines  int
-	inBody bool
+	patient *patientConn
+	lines   int
+	inBody  bool
 }
 
 // NetConn returns the connection beneath, as that of tls.Conn does.
@@ -55,6 +58,9 @@ func (c *linesConn) enter(s http.ConnState) {
 // Read implements net.Conn. The lines of one read may belong to the body, so only the next one
 // fails.
 func (c *linesConn) Read(p []byte) (int, error) {
+	if c.inBody && !c.patient.awaitResume() {
+		return 0, os.ErrDeadlineExceeded
+	}
 	if c.inBody {
 		return c.Conn.Read(p)
 	}

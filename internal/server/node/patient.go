@@ -132,13 +132,27 @@ func (c *patientConn) Close() error {
 	return err
 }
 
-// Read implements net.Conn. net/http calls it in a new goroutine during each request, whose first stack this must not outgrow.
-func (c *patientConn) Read(p []byte) (int, error) {
+// awaitResume waits while reads are paused, and reports false if the deadline has ended the pause.
+// net/http reads in a new goroutine during each request. Beneath TLS the wait would outgrow that
+// goroutine's first stack, so linesConn calls this above TLS.
+func (c *patientConn) awaitResume() bool {
+	if c == nil {
+		return true
+	}
 	c.read.mu.Lock()
 	for c.paused && !c.read.over {
 		c.resumed.Wait()
 	}
+	resumed := !c.paused
 	c.read.mu.Unlock()
+	return resumed
+}
+
+// Read implements net.Conn.
+func (c *patientConn) Read(p []byte) (int, error) {
+	if !c.awaitResume() {
+		return 0, os.ErrDeadlineExceeded
+	}
 	for c.read.begin() {
 		n, err := c.Conn.Read(p)
 		if early := c.read.end(err); !early || n > 0 {
