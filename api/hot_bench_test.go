@@ -1,26 +1,31 @@
 package api_test
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"crypto/tls"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/trentkms/trent/api/sigv4"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // unwritten takes answers.
-type unwritten struct{ header http.Header }
+type unwritten struct {
+	header http.Header
+	status int
+}
 
 func (u *unwritten) Header() http.Header         { return u.header }
 func (u *unwritten) Write(b []byte) (int, error) { return len(b), nil }
-func (u *unwritten) WriteHeader(int)             {}
+func (u *unwritten) WriteHeader(status int)      { u.status = status }
 
 // processorTime is what the process has used so far.
 func processorTime(b *testing.B) time.Duration {
@@ -31,51 +36,96 @@ func processorTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkHotCalls: the operations that make up nearly all traffic, from the parsed HTTP request to the answer. cpu-ns/op is the time of
-// the processors, which stays meaningful on a busy machine.
-func BenchmarkHotCalls(b *testing.B) {
-	handler := benchHandler(b)
-	signer, err := sigv4.NewSigner(sigv4.Credentials{AccessKeyID: "AKIA" + owner, SecretAccessKey: secretOf(owner).Bytes()}, "us-east-1", "kms")
-	if err != nil {
-		b.Fatal(err)
-	}
-	request := func(b *testing.B, operation, body string) *http.Request {
-		r := httptest.NewRequest(http.MethodPost, "http://localhost/", bytes.NewReader([]byte(body)))
+// hotCall is an operation that makes up much of a fleet's traffic. serve takes it from the parsed
+// HTTP request to the answer.
+type hotCall struct {
+	operation string
+	// allocations is what it takes today. Raise the number only for a reason.
+	allocations float64
+	serve       func()
+}
+
+// hotCalls are made as a fleet makes them: by a session of a role, with an alias and a context.
+func hotCalls(t testing.TB) []hotCall {
+	handler := benchHandler(t)
+	who := sigv4.Credentials{AccessKeyID: "AKIA" + owner, SecretAccessKey: secretOf(owner).Bytes()}
+	request := func(service, operation, body string) *http.Request {
+		r := httptest.NewRequest(http.MethodPost, "http://localhost/", strings.NewReader(body))
 		r.TLS = &tls.ConnectionState{Version: tls.VersionTLS13, CipherSuite: tls.TLS_AES_128_GCM_SHA256, CurveID: tls.X25519MLKEM768}
-		r.Header.Set("Content-Type", "application/x-amz-json-1.1")
-		r.Header.Set("X-Amz-Target", "TrentService."+operation)
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		if service == "kms" {
+			r.Header.Set("Content-Type", "application/x-amz-json-1.1")
+			r.Header.Set("X-Amz-Target", "TrentService."+operation)
+		}
+		signer := testutil.Must(sigv4.NewSigner(who, "us-east-1", service))(t)
 		if err := signer.Sign(r, sha256.Sum256([]byte(body)), time.Now()); err != nil {
-			b.Fatal(err)
+			t.Fatal(err)
 		}
 		return r
 	}
-	send := func(b *testing.B, operation, body string) string {
+	send := func(service, operation, body string) string {
 		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, request(b, operation, body))
+		handler.ServeHTTP(w, request(service, operation, body))
 		if w.Code != http.StatusOK {
-			b.Fatalf("%s %s: %s", operation, body, w.Body)
+			t.Fatalf("%s %s: %s", operation, body, w.Body)
 		}
 		return w.Body.String()
 	}
-	key := regexp.MustCompile(`arn:aws:kms[^"]*`).FindString(send(b, "CreateKey", "{}"))
-	encrypt := `{"KeyId":"` + key + `","Plaintext":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}`
-	blob := regexp.MustCompile(`"CiphertextBlob":"([^"]*)"`).FindStringSubmatch(send(b, "Encrypt", encrypt))[1]
-	for _, c := range []struct{ operation, body string }{
-		{"Encrypt", encrypt},
-		{"Decrypt", `{"KeyId":"` + key + `","CiphertextBlob":"` + blob + `"}`},
-		{"GenerateDataKey", `{"KeyId":"` + key + `","NumberOfBytes":32}`},
-	} {
+	iam := func(form string) string { return send("iam", "", "Version=2010-05-08&Action="+form) }
+	key := regexp.MustCompile(`arn:aws:kms[^"]*`).FindString(send("kms", "CreateKey", "{}"))
+	send("kms", "CreateAlias", `{"AliasName":"alias/a","TargetKeyId":"`+key+`"}`)
+	iam("CreateUser&UserName=u")
+	trust := statement("Allow", "sts:AssumeRole", "", `"Principal":{"AWS":"`+userARN("u")+`"}`)
+	iam("CreateRole&RoleName=r&AssumeRolePolicyDocument=" + url.QueryEscape(trust))
+	iam("PutRolePolicy&RoleName=r&PolicyName=p&PolicyDocument=" + url.QueryEscape(allKMS))
+	who = credentialsOf(iam("CreateAccessKey&UserName=u"))
+	who = credentialsOf(send("sts", "", "Version=2011-06-15&Action=AssumeRole&RoleSessionName=s1&RoleArn=arn:aws:iam::"+owner+":role/r"))
+
+	const context = `Context":{"table":"orders","row":"17"}}`
+	const encrypt = `{"KeyId":"alias/a","Plaintext":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=","Encryption` + context
+	const dataKey = `{"KeyId":"alias/a","NumberOfBytes":32,"Encryption` + context
+	blob := regexp.MustCompile(`"CiphertextBlob":"[^"]*"`).FindString(send("kms", "Encrypt", encrypt))
+	call := func(operation, text string, allocations float64) hotCall {
+		send("kms", operation, text)
+		r, body := request("kms", operation, text), strings.NewReader(text)
+		r.Body = io.NopCloser(body)
+		w := &unwritten{header: http.Header{}}
+		return hotCall{operation, allocations, func() {
+			body.Reset(text)
+			handler.ServeHTTP(w, r)
+			if w.status != http.StatusOK {
+				t.Fatalf("%s has status %d, want 200", operation, w.status)
+			}
+		}}
+	}
+	return []hotCall{
+		call("Encrypt", encrypt, 0),
+		call("Decrypt", `{`+blob+`,"Encryption`+context, 0),
+		call("GenerateDataKey", dataKey, 0),
+		call("GenerateDataKeyWithoutPlaintext", dataKey, 0),
+		call("ReEncrypt", `{"DestinationKeyId":"alias/a",`+blob+`,"SourceEncryption`+context, 0),
+		call("DescribeKey", `{"KeyId":"alias/a"}`, 0),
+	}
+}
+
+// A feature that makes every request slower usually allocates.
+func TestAllocationsOfHotCalls(t *testing.T) {
+	testutil.OnlyComputes(t)
+	for _, c := range hotCalls(t) {
+		if got := testing.AllocsPerRun(500, c.serve); got > c.allocations {
+			t.Errorf("%s allocates %v times, want at most %v", c.operation, got, c.allocations)
+		}
+	}
+}
+
+// BenchmarkHotCalls also reports cpu-ns/op, which stays meaningful on a busy machine.
+func BenchmarkHotCalls(b *testing.B) {
+	for _, c := range hotCalls(b) {
 		b.Run(c.operation, func(b *testing.B) {
-			send(b, c.operation, c.body)
-			r := request(b, c.operation, c.body)
-			body := bytes.NewReader([]byte(c.body))
-			r.Body = io.NopCloser(body)
-			w := &unwritten{http.Header{}}
 			b.ReportAllocs()
 			used := processorTime(b)
 			for b.Loop() {
-				body.Reset([]byte(c.body))
-				handler.ServeHTTP(w, r)
+				c.serve()
 			}
 			b.ReportMetric(float64((processorTime(b)-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
 		})

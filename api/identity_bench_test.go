@@ -19,7 +19,7 @@ import (
 )
 
 // benchHandler serves a region of one account without a network, a disk and an audit log.
-func benchHandler(b *testing.B) http.Handler {
+func benchHandler(b testing.TB) http.Handler {
 	module, err := soft.Open(soft.Options{InMemory: true})
 	if err != nil {
 		b.Fatal(err)
