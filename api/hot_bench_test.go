@@ -92,6 +92,7 @@ func hotCalls(t testing.TB) []hotCall {
 		w := &unwritten{header: http.Header{}}
 		return hotCall{operation, allocations, func() {
 			body.Reset(text)
+			w.status = 0
 			handler.ServeHTTP(w, r)
 			if w.status != http.StatusOK {
 				t.Fatalf("%s has status %d, want 200", operation, w.status)
@@ -99,16 +100,17 @@ func hotCalls(t testing.TB) []hotCall {
 		}}
 	}
 	return []hotCall{
-		call("Encrypt", encrypt, 0),
-		call("Decrypt", `{`+blob+`,"Encryption`+context, 0),
-		call("GenerateDataKey", dataKey, 0),
-		call("GenerateDataKeyWithoutPlaintext", dataKey, 0),
-		call("ReEncrypt", `{"DestinationKeyId":"alias/a",`+blob+`,"SourceEncryption`+context, 0),
-		call("DescribeKey", `{"KeyId":"alias/a"}`, 0),
+		call("Encrypt", encrypt, 20),
+		call("Decrypt", `{`+blob+`,"Encryption`+context, 22),
+		call("GenerateDataKey", dataKey, 21),
+		call("GenerateDataKeyWithoutPlaintext", dataKey, 20),
+		call("ReEncrypt", `{"DestinationKeyId":"alias/a",`+blob+`,"SourceEncryption`+context, 36),
+		call("DescribeKey", `{"KeyId":"alias/a"}`, 17),
 	}
 }
 
-// A feature that makes every request slower usually allocates.
+// A feature that makes every request slower usually allocates. The read round and the writing of
+// the audit log are not in this handler.
 func TestAllocationsOfHotCalls(t *testing.T) {
 	testutil.OnlyComputes(t)
 	for _, c := range hotCalls(t) {

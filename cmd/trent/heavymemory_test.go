@@ -107,6 +107,7 @@ const changeGarbage = 3 << 20
 // What they allocate says nothing of what they hold.
 var piecemeal = []string{
 	"LookupEvents", "SearchEvents", "GetMetricData", "trent:LookupEvents", "trent:GetDebugBundle",
+	"trent:ListNodes", "trent:GetStatus", // they gather the node's metrics
 }
 
 // streams are the operations that never hold their whole answer.
