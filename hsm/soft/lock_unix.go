@@ -26,3 +26,10 @@ func lockFile(path string) (*os.File, error) {
 	}
 	return file, nil
 }
+
+// unlockFile does not leave it to Close: a child that is just being started shares the descriptor,
+// and would keep the lock for a moment.
+func unlockFile(file *os.File) error {
+	_ = unix.Flock(int(file.Fd()), unix.LOCK_UN) //nolint:gosec // a descriptor; Close unlocks too
+	return file.Close()
+}

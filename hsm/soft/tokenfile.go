@@ -32,7 +32,7 @@ func openTokenFile(opts *Options) (*tokenFile, *state, error) {
 	f := &tokenFile{path: opts.Path, lock: lock}
 	st, err := f.load(opts)
 	if err != nil {
-		lock.Close()
+		_ = unlockFile(lock)
 		return nil, nil, err
 	}
 	return f, st, nil
@@ -202,4 +202,4 @@ func (f *tokenFile) check() error {
 }
 
 // close releases the file for other processes.
-func (f *tokenFile) close() error { return f.lock.Close() }
+func (f *tokenFile) close() error { return unlockFile(f.lock) }
