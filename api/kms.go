@@ -194,6 +194,8 @@ func (k *kmsCall) Perform(ctx context.Context, r *pipeline.Request) (any, error)
 		if err := r.Call.Work.Expensive(); err != nil {
 			return nil, err
 		}
+		r.KeepSeat(true) // or a key that must first be loaded would be used without a seat
+		defer r.KeepSeat(false)
 	}
 	out, err := k.op.do(k.srv.service, ctx, &r.Call, k.in)
 	if err == nil && r.Call.DryRun {

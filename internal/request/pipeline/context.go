@@ -18,13 +18,16 @@ type requestContext struct {
 	lazyDeadline
 	seats *fair.Seats
 	seat  fair.Seat
+	keeps atomic.Bool // see Request.KeepSeat
 }
 
 type requestKey struct{}
 
 // Done implements context.Context.
 func (c *requestContext) Done() <-chan struct{} {
-	c.unseat()
+	if !c.keeps.Load() {
+		c.unseat()
+	}
 	return c.lazyDeadline.Done()
 }
 

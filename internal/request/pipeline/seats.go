@@ -44,6 +44,10 @@ func (r *Request) takeSeat() error {
 	return r.p.limits.wait(&c.lazyDeadline, c.seats, &c.seat, r.Tenant, r.kind)
 }
 
+// KeepSeat says whether the request keeps its seat while it waits under its context. That is for
+// waits during which another goroutine computes for it, as when the embedded HSM loads a key.
+func (r *Request) KeepSeat(keep bool) { r.ctx.keeps.Store(keep) }
+
 // queueRefusal lets a request that was refused without a seat pay for its work, while other tenants
 // need the processors. An answer at once would only bring the next request at once.
 func (r *Request) queueRefusal(tenant string, size int) {

@@ -109,6 +109,26 @@ func TestWaitingHoldsNoSeat(t *testing.T) {
 	}
 }
 
+func TestKeepSeat(t *testing.T) {
+	x := &plain{account: "a"}
+	p := x.pipeline(t, LimitsConfig{})
+	x.perform = func(ctx context.Context, r *Request) {
+		for _, keep := range []bool{true, false} {
+			r.KeepSeat(keep)
+			_ = ctx.Done()
+			if got := r.ctx.seat.Taken(); got != keep {
+				t.Errorf("after KeepSeat(%v) and Done the seat is taken: %v, want %[1]v", keep, got)
+			}
+		}
+		r.KeepSeat(true)
+		r.Call.Work.Spend(work.Steps / 4) // takes a seat again
+	}
+	p.Serve(t.Context(), Client{}, x)
+	if held := p.Held(); x.err != nil || len(held) > 0 {
+		t.Errorf("a request that keeps its seat = %v and leaves %v, want success and nothing", x.err, held)
+	}
+}
+
 func TestDeadlineNeedsNoTimerUntilAWait(t *testing.T) {
 	for how, wait := range map[string]func(context.Context){
 		"computes": func(context.Context) { time.Sleep(time.Minute) },
