@@ -38,19 +38,24 @@ func (c *spacedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 && !c.begun {
 		c.begun = true
-		c.await()
+		if !c.await() {
+			return 0, net.ErrClosed // nobody could be answered, so the bytes must cost nothing
+		}
 	}
 	return n, err
 }
 
-func (c *spacedConn) await() {
+// await reports whether the connection still has its place after the wait.
+func (c *spacedConn) await() bool {
 	wait := c.of.wait(c.RemoteAddr().String())
 	if wait == 0 {
-		return
+		return true
 	}
 	select {
 	case <-time.After(wait):
 	case <-places.Of(c).Ended():
+		return false
 	case <-c.of.stop:
 	}
+	return true
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -47,6 +48,25 @@ func TestSpacedConnection(t *testing.T) {
 				t.Errorf("ReadAll = %q after %v, want ab after %v", got, time.Since(start), want)
 			}
 		})
+	}
+}
+
+// A connection that loses its place while it waits is not worked on.
+func TestDisplacedWhileSpaced(t *testing.T) {
+	t.Parallel()
+	ln := places.Listen(testutil.Must(net.Listen("tcp", "127.0.0.1:0"))(t), 1, nil)
+	defer func() { _ = ln.Close() }()
+	client := testutil.Must(net.Dial("tcp", ln.Addr().String()))(t)
+	defer func() { _ = client.Close() }()
+	testutil.Must(io.WriteString(client, "a"))(t)
+	place := testutil.Must(ln.Accept())(t)
+	displace := func(string) time.Duration {
+		_ = place.Close()
+		return time.Hour
+	}
+	c := &spacedConn{Conn: place, of: &spacedListener{wait: displace}}
+	if n, err := c.Read(make([]byte, 1)); n != 0 || !errors.Is(err, net.ErrClosed) {
+		t.Errorf("Read = %d, %v, want 0 and net.ErrClosed", n, err)
 	}
 }
 
