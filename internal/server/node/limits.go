@@ -10,6 +10,7 @@ import (
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cluster/places"
 	"github.com/trentkms/trent/cmd/trent/config"
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/base/cache"
 	"github.com/trentkms/trent/internal/base/fair"
 	"github.com/trentkms/trent/internal/base/memory"
@@ -81,7 +82,7 @@ func (n *Node) watchLimits() {
 				n.log.Info("memory is no longer low")
 			}
 		}
-		l.fitMemory(short, &n.listening)
+		l.fitMemory(short, n.cluster.State().StoredBytes(fsm.StorageOfRegion), &n.listening)
 		select {
 		case <-tick.C:
 		case <-n.life.Done():
@@ -91,16 +92,23 @@ func (n *Node) watchLimits() {
 }
 
 // fitMemory sizes the caches, and closes connections while memory is short.
-func (l *limits) fitMemory(short bool, listeners *sync.Map) {
+func (l *limits) fitMemory(short bool, stored int64, listeners *sync.Map) {
 	switch {
 	case short:
-		cache.Shared.SetLimit(min(maxCacheMemory, l.memory.Limit/4) / 4)
+		cache.Shared.SetLimit(cacheMemory(l.memory.Limit, 0) / 4)
 		for _, ln := range listeners.Range {
 			ln.(*places.Listener).Shed()
 		}
 	case l.memory.Limit > 0:
-		cache.Shared.SetLimit(min(maxCacheMemory, l.memory.Limit/4))
+		cache.Shared.SetLimit(cacheMemory(l.memory.Limit, stored))
 	}
+}
+
+// cacheMemory is what the caches may take of the memory limit. They yield to the stored bytes: one
+// account can fill both, and the less room is left for garbage, the more often all wait for the
+// collector.
+func cacheMemory(limit, stored int64) int64 {
+	return min(maxCacheMemory, max(limit/4-stored, limit/8))
 }
 
 // auditCapacity is how many bytes can be written before a record is removed or refused; 0 if very many.

@@ -30,6 +30,16 @@ func TestAuditCapacity(t *testing.T) {
 	}
 }
 
+func TestCacheMemory(t *testing.T) {
+	for _, c := range []struct{ limit, stored, want int64 }{ // MiB
+		{800, 0, 200}, {800, 30, 170}, {800, 150, 100}, {16384, 512, 1024},
+	} {
+		if got := cacheMemory(c.limit<<20, c.stored<<20) >> 20; got != c.want {
+			t.Errorf("cacheMemory(%d MiB, %d MiB) = %d MiB, want %d", c.limit, c.stored, got, c.want)
+		}
+	}
+}
+
 // A connection waits once, and not beyond the node's end.
 func TestSpacedConnection(t *testing.T) {
 	for stopAfter, want := range map[time.Duration]time.Duration{time.Hour: 3 * time.Second, time.Second: time.Second} {
