@@ -66,7 +66,7 @@ func dataLimit() int64 {
 func dataLeft(data, stack int64, processors int) int64 {
 	const (
 		program      = 64 << 20 // its variables
-		blocked      = 30       // threads in system calls and in the HSM, and those of a crowded node
+		blocked      = 30       // threads in system calls and in the HSM
 		defaultStack = 2 << 20  // of glibc, if stacks have no limit
 	)
 	return max(data/2, data-program-int64(processors+blocked)*cmp.Or(stack, defaultStack))
