@@ -49,6 +49,8 @@ type ScheduleConfig struct {
 	// Shipper is nil without continuous backup, Verifier without a target that Trent can read.
 	Shipper  *Shipper
 	Verifier *Verifier
+	// Turn is held during each verification.
+	Turn Turn
 	// Verified is called after each verification.
 	Verified func(context.Context, *Verification)
 	Log      *slog.Logger
@@ -261,6 +263,11 @@ func (s *Schedule) shipSnapshot(ctx context.Context) bool {
 }
 
 func (s *Schedule) verifyTarget(ctx context.Context, asked chan<- *Verification) {
+	release, err := s.cfg.Turn.Take(ctx)
+	if err != nil {
+		return
+	}
+	defer release()
 	limit, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	began := time.Now()

@@ -25,6 +25,26 @@ type Search struct {
 	Lasts time.Duration
 	// Notes say what could not be read, so that a later match may have been missed.
 	Notes []string
+	// Turn is taken anew for each snapshot, so that a long search holds up no verification. The search
+	// keeps it for the state that it has found, until End.
+	Turn Turn
+
+	release func() // nil without the turn
+}
+
+// End gives up the turn. The caller has no more use for a state that Last has returned.
+func (s *Search) End() {
+	if s.release != nil {
+		s.release()
+		s.release = nil
+	}
+}
+
+// nextTurn lets a verification that waits go first.
+func (s *Search) nextTurn(ctx context.Context) (err error) {
+	s.End()
+	s.release, err = s.Turn.Take(ctx)
+	return err
 }
 
 // ErrUnopened is for an OpenFunc that has failed for a reason that may pass.
@@ -48,6 +68,9 @@ func (s *Search) Last(ctx context.Context, in *Cluster, matches func(*fsm.State)
 	for _, f := range slices.Backward(in.Snapshots) {
 		if !before(f.Header.RegionTime, s.Until) {
 			continue
+		}
+		if err := s.nextTurn(ctx); err != nil {
+			return nil, err
 		}
 		h, st, err := s.read(ctx, f)
 		if passing(ctx, err) {

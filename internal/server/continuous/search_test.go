@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trentkms/trent/cluster/backup"
@@ -57,6 +58,7 @@ func TestSearch(t *testing.T) {
 			found, err := s.Last(l.Context(), s.Catalog.Clusters[0], func(st *fsm.State) bool {
 				return st.Index() >= states[first].Index() && st.Index() <= states[last].Index()
 			})
+			s.End()
 			if found == nil {
 				return fmt.Sprintf("none, %d notes, %v", len(s.Notes), err)
 			}
@@ -79,6 +81,29 @@ func TestSearch(t *testing.T) {
 			l.Errorf("Last read %d segments with a long Lasts and %d without, want fewer with it", few, segments)
 		}
 		check("until", search(continuous.Search{Until: time.UnixMilli(states[17].Now())}, 0, 39), "change 16, 0 notes")
+
+		// Whoever waits for the turn gets it after one generation, and never while a state is in use.
+		turn, looks := continuous.NewTurn(), 0
+		var looksBefore []int
+		taking := continuous.Search{Catalog: catalogOf(l, l.target), Turn: turn, Lasts: time.Minute}
+		taking.Open = func(_ *backup.DomainKey, f *backup.File) ([]byte, error) {
+			if f.Header.Segment == nil {
+				looks++
+				go func() {
+					defer testutil.Must(turn.Take(l.Context()))(l)()
+					looksBefore = append(looksBefore, looks)
+				}()
+				synctest.Wait()
+			}
+			return fileKey(f.SealedKey())
+		}
+		early := func(st *fsm.State) bool { return st.Index() <= states[25].Index() }
+		testutil.Must(taking.Last(l.Context(), taking.Catalog.Clusters[0], early))(l)
+		synctest.Wait()
+		check("the turns of others before End", fmt.Sprint(looksBefore), "[1]")
+		taking.End()
+		synctest.Wait()
+		check("the turns of others after End", fmt.Sprint(looksBefore), "[1 2]")
 
 		if err := os.Truncate(filepath.Join(snapshots, "10.snapshot"), 1000); err != nil {
 			l.Fatal(err)

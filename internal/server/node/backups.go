@@ -70,13 +70,14 @@ func (n *Node) openBackups() {
 	}
 	if n.target != nil {
 		n.pruning.due = make(chan struct{}, 1)
+		n.backupTurn = continuous.NewTurn()
 		n.verifier = continuous.NewVerifier(continuous.VerifierConfig{
 			Target: n.target, Region: n.service, Local: n.cluster.State, Open: n.openBackupKey, Shipper: n.shipper,
 		})
 	}
 	n.backups = continuous.NewSchedule(continuous.ScheduleConfig{
 		Every: b.Interval, VerifyEvery: b.VerifyEvery, Save: n.saveOne, Ship: n.shipSnapshot, Outdated: n.outdated,
-		Shipper: n.shipper, Verifier: n.verifier, Verified: n.afterVerification, Log: n.log,
+		Shipper: n.shipper, Verifier: n.verifier, Turn: n.backupTurn, Verified: n.afterVerification, Log: n.log,
 	})
 }
 

@@ -62,7 +62,10 @@ func (n backend) BringBack(ctx context.Context, in operator.BringBackRequest, un
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", from.Locate(""), err)
 	}
-	search := &continuous.Search{Catalog: catalog, Open: n.openOwnBackup(ctx), Until: until, Lasts: shortestWait}
+	search := &continuous.Search{
+		Catalog: catalog, Open: n.openOwnBackup(ctx), Until: until, Lasts: shortestWait, Turn: n.backupTurn,
+	}
+	defer search.End()
 	return n.bringBackFromTarget(ctx, x, in, search)
 }
 
@@ -104,6 +107,11 @@ func (n *Node) bringBackFromFile(ctx context.Context, x *bringback.Selection, in
 	case in.Source.Until != "" || in.Source.Cluster != "":
 		return nil, errkind.Invalid.New("a snapshot has one state: --until and --cluster are for a directory or the target")
 	}
+	release, err := n.backupTurn.Take(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	_, old, err := ReadSnapshot(in.Source.Path, func(f *backup.File) ([]byte, error) {
 		if f.Header.Region != n.cfg.Region {
 			return nil, errkind.Invalid.New("it is a backup of region %q, not of %s", f.Header.Region, n.cfg.Region)

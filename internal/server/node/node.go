@@ -93,6 +93,8 @@ type Node struct {
 	started       time.Time
 	// bringingBack is held while the node reads a backup to bring something back.
 	bringingBack sync.Mutex
+	// backupTurn is for a verification, or for bringing something back. It is nil if verifier is.
+	backupTurn continuous.Turn
 	// life ends when the node begins to close.
 	life context.Context
 	end  context.CancelFunc
