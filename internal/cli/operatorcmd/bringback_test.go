@@ -238,6 +238,13 @@ func (l *lossLab) restoreKeeping(until, kept, gone string) {
 	if left := fmt.Sprint(report.NotRevived); strings.Contains(left, kept) || strings.Contains(fmt.Sprint(report.LostMaterial), "BringBackKey") {
 		t.Errorf("the restore leaves out %s and loses %v; want key %s in neither list, unlike %s", left, report.LostMaterial, kept, gone)
 	}
+	back := report.BroughtBack
+	if len(back) != 1 || !strings.Contains(back[0], kept) || !strings.HasSuffix(back[0], "once it is enabled: 1") {
+		t.Errorf("the restore lists %q as brought back, want key %s with its secret", back, kept)
+	}
+	if !strings.Contains(fmt.Sprint(report.NotRevived), gone) {
+		t.Errorf("the restore leaves out %v, want key %s", report.NotRevived, gone)
+	}
 }
 
 // onlyTwoOperators brings back a key under the two-person rule, after those who may not have tried.

@@ -146,6 +146,11 @@ func printRestore(out io.Writer, form cli.Format, report *restore.Report) error 
 			terminal.Say(&b, "  %s\n", what)
 		}
 	})
+	section("Brought back", len(report.BroughtBack), func() {
+		for _, what := range report.BroughtBack {
+			terminal.Say(&b, "  %s\n", what)
+		}
+	})
 	section("To reapply", len(report.Reapply), func() { printChanges(&b, report.Reapply) })
 	terminal.Say(&b, "snapshot of region %s, %s, index %d: %s, %s, %s\n", report.Snapshot.Region,
 		report.Snapshot.RegionTime.Format(time.RFC3339), report.Snapshot.Index,

@@ -25,7 +25,7 @@ func (r *Options) confirmed(report *Report) string {
 	if report.Replay != nil {
 		digest = report.Replay.Digest
 	}
-	terms := slices.Concat(report.Returned, report.NotRevived)
+	terms := slices.Concat(report.Returned, report.NotRevived, report.BroughtBack)
 	switches := map[string]bool{"complete": report.Complete, "new CA": r.NewCA, "unusable keys": r.AcceptUnusable}
 	switches["rehearsal"] = r.Rehearses()
 	for term, holds := range switches {

@@ -205,7 +205,9 @@ func (t *history) add(r *record) {
 		return
 	case ofKey && r.EventName == keyBroughtBack && r.byOperator():
 		t.Keys = slices.DeleteFunc(t.Keys, func(deleted fsm.KeyRef) bool { return deleted == ref })
-		t.BroughtBack = append(t.BroughtBack, ref)
+		if !slices.Contains(t.BroughtBack, ref) {
+			t.BroughtBack = append(t.BroughtBack, ref)
+		}
 	case ofMaterial && effects.Has(effect.Destroys):
 		t.Materials = append(t.Materials, fsm.MaterialRef{Key: ref, ID: material})
 		return
@@ -235,6 +237,22 @@ func (t *history) forgetKept(st *fsm.State) {
 		return c.Event == keyBroughtBack && st.Key(ref.Account, ref.ID) != nil
 	}
 	t.Lost, t.LostMaterial = slices.DeleteFunc(t.Lost, kept), slices.DeleteFunc(t.LostMaterial, kept)
+}
+
+// describeKept says how a restore leaves the keys that were brought back. A keyring keeps its
+// secrets as the state has them: destroyed, they would be erased unless somebody noticed in time.
+func (t *history) describeKept(st *fsm.State) (lines []string) {
+	for _, ref := range t.BroughtBack {
+		if st.Key(ref.Account, ref.ID) == nil || slices.Contains(t.Keys, ref) {
+			continue
+		}
+		line := "key " + ref.ID + " of account " + ref.Account + ": disabled, without grants and aliases"
+		if ring := st.Keyring(ref); ring != nil && ring.Secrets > 0 {
+			line += fmt.Sprintf("; secrets that can be read once it is enabled: %d", ring.Secrets)
+		}
+		lines = append(lines, line)
+	}
+	return lines
 }
 
 // federation notes which region this one has federated with or unfederated from.

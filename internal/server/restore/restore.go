@@ -64,6 +64,8 @@ type Report struct {
 	Replay *Replay `json:"replay,omitempty"`
 	// Returned are keys that were deleted since and return, because they were named.
 	Returned []string `json:"returned,omitempty"`
+	// BroughtBack are keys that an operator has brought back since, and how they stay.
+	BroughtBack []string `json:"broughtBack,omitempty"`
 	// Account is the one that the region was created with.
 	Account string `json:"account,omitempty"`
 	// ClusterID is the new cluster's; empty in a dry run.
@@ -319,6 +321,7 @@ func (r *Options) judge(ctx context.Context, report *Report, from *continuous.Re
 	if report.Returned, err = t.spare(st, r.DeletedKeys); err != nil {
 		return nil, exit.Usage(err)
 	}
+	report.BroughtBack = t.describeKept(st)
 	for _, ref := range t.Keys {
 		report.NotRevived = append(report.NotRevived, "key "+ref.ID+" of account "+ref.Account)
 	}
