@@ -81,8 +81,9 @@ func printBroughtBack(w io.Writer, r *bringback.Report) error {
 	say := func(format string, a ...any) { _ = terminal.Say(&b, format, a...) }
 	switch at := r.Time.Format(time.RFC3339); {
 	case r.Empty():
-		say("Nothing to bring back to %s: the region has what the backup has.\n", r.KeyARN)
+		say("Nothing to bring back to %s: the search found nothing that the region lacks.\n", r.KeyARN)
 		say("What is only pending deletion or destroyed is for its owner to rescue. For an earlier state, give --until.\n")
+		say("To find what was erased from a keyring that stayed, give --secret, --version or --until.\n")
 	case r.DryRun:
 		say("Nothing was done. This would return, as cluster %s had it at %s:\n\n", r.Cluster, at)
 	default:
