@@ -19,9 +19,6 @@ import (
 // verifyKeepAlive is the time between two signs of life to a client that waits for a verification.
 const verifyKeepAlive = 10 * time.Second
 
-// afterVerification is called after each verification of the target, passed or not.
-func (n *Node) afterVerification(context.Context, *continuous.Verification) { n.pruneSoon() }
-
 // openBackupKey opens the key of a file in the target with the node's HSM.
 func (n *Node) openBackupKey(ctx context.Context, d *backup.DomainKey, f *backup.File) ([]byte, error) {
 	binding, sealed := f.SealedKey()

@@ -59,7 +59,8 @@ func (n *Node) maintainTarget(ctx context.Context) {
 	n.prune(ctx)
 }
 
-func (n *Node) pruneSoon() {
+// afterVerification is called after each verification of the target, passed or not.
+func (n *Node) afterVerification(context.Context, *continuous.Verification) {
 	select {
 	case n.pruning.due <- struct{}{}:
 	default:
