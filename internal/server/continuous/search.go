@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -72,7 +71,7 @@ func (s *Search) Last(ctx context.Context, in *Cluster, matches func(*fsm.State)
 		if err := s.nextTurn(ctx); err != nil {
 			return nil, err
 		}
-		h, st, err := s.read(ctx, f)
+		h, st, err := s.Catalog.readSnapshot(ctx, f, s.Open)
 		if passing(ctx, err) {
 			return nil, err
 		}
@@ -92,14 +91,6 @@ func (s *Search) Last(ctx context.Context, in *Cluster, matches func(*fsm.State)
 }
 
 func (s *Search) note(format string, a ...any) { s.Notes = append(s.Notes, fmt.Sprintf(format, a...)) }
-
-func (s *Search) read(ctx context.Context, f *File) (h *backup.Header, st *fsm.State, err error) {
-	err = s.Catalog.Read(ctx, f, func(from io.Reader) (err error) {
-		h, st, err = ReadSnapshot(from, f.Path, s.Open.Snapshot)
-		return err
-	})
-	return h, st, err
-}
 
 // Snapshot returns the key of a snapshot, whose header has its domain key version.
 func (open OpenFunc) Snapshot(f *backup.File) ([]byte, error) {

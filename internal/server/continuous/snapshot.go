@@ -1,6 +1,7 @@
 package continuous
 
 import (
+	"context"
 	"fmt"
 	"io"
 
@@ -39,4 +40,12 @@ func ReadSnapshot(from io.Reader, path string, open func(*backup.File) ([]byte, 
 		return nil, nil, fmt.Errorf("%w: the header belongs to another state", backup.ErrFile)
 	}
 	return h, st, nil
+}
+
+func (c *Catalog) readSnapshot(ctx context.Context, f *File, open OpenFunc) (h *backup.Header, st *fsm.State, err error) {
+	err = c.Read(ctx, f, func(from io.Reader) (err error) {
+		h, st, err = ReadSnapshot(from, f.Path, open.Snapshot)
+		return err
+	})
+	return h, st, err
 }

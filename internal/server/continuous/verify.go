@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"time"
@@ -237,14 +236,7 @@ func wrappedFor(h *backup.Header, version uint32, k *fsm.RecoveryKey) bool {
 // replay reads a snapshot and applies the catalog's segments, as a restore does.
 func (v *Verifier) replay(ctx context.Context, c *Catalog, snapshot *File, mark uint64) (*replay, error) {
 	open := func(d *backup.DomainKey, f *backup.File) ([]byte, error) { return v.cfg.Open(ctx, d, f) }
-	var (
-		h  *backup.Header
-		st *fsm.State
-	)
-	err := c.Read(ctx, snapshot, func(from io.Reader) (err error) {
-		h, st, err = ReadSnapshot(from, snapshot.Path, OpenFunc(open).Snapshot)
-		return err
-	})
+	h, st, err := c.readSnapshot(ctx, snapshot, open)
 	if err != nil {
 		return nil, fmt.Errorf("snapshot %s: %w", snapshot.Path, err)
 	}
