@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -148,6 +149,35 @@ func TestSegmentsAreFetchedSideBySide(t *testing.T) {
 		l.ok(err)
 		if trips := int(time.Since(began).Seconds()); got.Entries != 64 || trips > 10 {
 			l.Errorf("Replay has %d entries after %d round trips in virtual time, want 64 after 10 at most", got.Entries, trips)
+		}
+	})
+}
+
+// down answers a segment's first request, which is for its header, and later ones with a timeout.
+type down struct {
+	target.Directory
+	asked sync.Map
+}
+
+func (d *down) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	if _, again := d.asked.LoadOrStore(name, true); !again {
+		return d.Directory.Get(ctx, name)
+	}
+	time.Sleep(time.Minute)
+	return nil, os.ErrDeadlineExceeded
+}
+
+func TestReadingAheadEndsAtAFailure(t *testing.T) {
+	run(t, func(l *lab) {
+		a := l.add("a")
+		l.change(64, settle)
+		a.kill()
+		from := &down{Directory: target.Directory(l.target)}
+		c := testutil.Must(continuous.ReadCatalog(l.Context(), from))(l)
+		began := time.Now()
+		_, err := continuous.Replay(l.Context(), c, region.BackupHeader(l.base), l.first(), time.Time{}, nil)
+		if waited := time.Since(began); !errors.Is(err, continuous.ErrTarget) || waited > 3*time.Minute {
+			l.Errorf("Replay = %v after %v of virtual time, want ErrTarget after three timeouts at most", err, waited)
 		}
 	})
 }

@@ -45,10 +45,13 @@ func (a *readAhead) fetchBatch(ctx context.Context, c *Catalog) {
 	}
 	batch, bodies := a.next[:n], make([][]byte, n)
 	a.next = a.next[max(n, 1):]
-	var group errgroup.Group
+	group, ctx := errgroup.WithContext(ctx) // else a target that is down costs a timeout a file
 	group.SetLimit(parallelReads)
 	for i, f := range batch {
 		group.Go(func() error {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
 			return c.fetch(ctx, f, func(from io.Reader) error {
 				body, err := io.ReadAll(io.LimitReader(from, f.Size+1))
 				if err == nil && int64(len(body)) == f.Size {
