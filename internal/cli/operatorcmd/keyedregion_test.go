@@ -97,6 +97,14 @@ func (r *keyedRegion) restore(args ...string) (*config.File, error) {
 	return f, err
 }
 
+// refusal is restore without the recovery key, which is slow to open, for what is refused before a
+// file is decrypted.
+func (r *keyedRegion) refusal(args ...string) error {
+	keyless := *r
+	keyless.recovery = nil
+	return testutil.ErrOf(keyless.restore(args...))
+}
+
 // copyingTo returns a backup block as release 0.3.0 had it.
 func copyingTo(t *testing.T, target string) *config.Backup {
 	return &config.Backup{

@@ -63,11 +63,15 @@ func snapshotRestoreCommand() *cobra.Command {
 				}
 			}
 			r.RecoveryKeys = func() ([]*recovery.Key, error) { return custodians.keysAnd(cmd, recoveryFiles, passphrases) }
+			putBack := c.remember()
 			cfg, err := c.loadForRestore(cmd, &r)
 			if err != nil {
 				return err
 			}
 			report, err := c.restore(cmd, &r, cfg)
+			if err != nil && c.given() && !r.DryRun {
+				err = errors.Join(err, putBack(cmd, cfg))
+			}
 			switch {
 			case err == nil:
 				if form != cli.FormatJSON && r.FromTarget() && !r.DryRun && !r.Rehearses() && !ships(cfg) {

@@ -2,13 +2,17 @@ package operatorcmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/hsm/recovery"
+	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/server/nodeconfig"
 	"github.com/trentkms/trent/internal/server/restore"
@@ -67,6 +71,34 @@ func (c *configFlags) loadForRestore(cmd *cobra.Command, r *restore.Options) (*c
 	}
 	c.isolated, c.unsaved = r.DryRun || r.Rehearses(), r.DryRun
 	return c.load(cmd, nil)
+}
+
+// remember returns a function that makes the configuration what it is now, unless the machine has
+// got a node. The next attempt may be from another target, and would take the target of one that
+// failed for the operator's choice.
+func (c *configFlags) remember() (putBack func(*cobra.Command, *config.File) error) {
+	var before []byte
+	path, unread := c.file()
+	if unread == nil {
+		before, unread = os.ReadFile(path)
+	}
+	return func(cmd *cobra.Command, cfg *config.File) error {
+		done, err := setup.Done(cfg)
+		switch {
+		case done || err != nil:
+			return err
+		case errors.Is(unread, fs.ErrNotExist):
+			err = os.Remove(path)
+		case unread != nil:
+			err = unread
+		default:
+			err = setup.SaveConfig(&config.File{Path: path, Source: before})
+		}
+		if err != nil {
+			return fmt.Errorf("%s still has the settings of this attempt: %w", path, err)
+		}
+		return terminal.Say(cmd.ErrOrStderr(), "Undid the change of %s.\n", path)
+	}
 }
 
 func ships(cfg *config.File) bool {

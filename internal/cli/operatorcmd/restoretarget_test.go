@@ -74,19 +74,24 @@ func TestRestoreAdviceKeepsEveryKey(t *testing.T) {
 	files := func() string { return fmt.Sprint(testutil.Must(target.Directory(dir).List(t.Context()))(t)) }
 	before := files()
 
-	_, err := r.restore(dir)
+	err := r.refusal(dir)
 	if text := fmt.Sprint(err); exit.Code(err) != exit.CodeHeld || !strings.Contains(text, production) || !strings.Contains(text, rehearsed) {
 		t.Fatalf("restore = %v, want it to ask for one of the two clusters", err)
 	}
 	first := listing.Clusters[0].Snapshots[0].Name
-	for _, args := range [][]string{{filepath.Join(dir, first), "--segments", dir}, {dir, "--snapshot", first}} {
-		if _, err := r.restore(args...); !strings.Contains(fmt.Sprint(err), "--cluster") {
+	elsewhere := t.TempDir()
+	r.ok(os.Link(filepath.Join(dir, first), filepath.Join(elsewhere, first)))
+	for _, args := range [][]string{
+		{filepath.Join(dir, first), "--segments", dir}, {elsewhere, "--segments", dir}, {dir, "--snapshot", first},
+	} {
+		if err := r.refusal(args...); !strings.Contains(fmt.Sprint(err), "--cluster") {
 			t.Errorf("restore %v = %v, want it to ask for the cluster too", args, err)
 		}
 	}
 	args := []string{dir, "--cluster", production}
-	for range 3 {
-		_, err := r.restore(args...)
+	withKey := func(args ...string) error { return testutil.ErrOf(r.restore(args...)) }
+	for _, try := range []func(...string) error{r.refusal, r.refusal, withKey} { // two snapshots and a segment
+		err := try(args...)
 		advice := regexp.MustCompile(`--skip \S+$`).FindString(fmt.Sprint(err))
 		if advice == "" {
 			t.Fatalf("restore %v = %v, want a file to skip", args, err)
@@ -95,7 +100,11 @@ func TestRestoreAdviceKeepsEveryKey(t *testing.T) {
 	}
 	r.readsEveryKey(r.start(testutil.Must(r.restore(args...))(t)))
 	r.readsEveryKey(r.start(testutil.Must(r.restore(dir, "--cluster", production, "--snapshot", first, "--skip", "empty.*"))(t)))
-	if _, err := r.restore(append(args, "--skip", "typo")...); exit.Code(err) != exit.CodeUsage {
+	err = r.refusal(elsewhere, "--segments", dir, "--cluster", production, "--skip", "empty.segment")
+	if !strings.Contains(fmt.Sprint(err), "give the recovery key") {
+		t.Errorf("restore --skip of a file that only --segments has = %v, want it to go on and ask for the key", err)
+	}
+	if err := r.refusal(append(args, "--skip", "typo")...); exit.Code(err) != exit.CodeUsage {
 		t.Errorf("restore --skip typo = %v, want a usage error", err)
 	}
 	if after := files(); after != before {
@@ -170,11 +179,18 @@ func TestRestoreFromABucket(t *testing.T) {
 	if written.Load() || !node.Rehearses(cfg) {
 		t.Fatalf("a rehearsal has written to the bucket (%t), or lost its mark in a quorum recovery", written.Load())
 	}
+	if _, err := r.run("snapshot", "restore", dir, "--config", conf, "--replace"); !strings.Contains(fmt.Sprint(err), "--rehearsal=false") {
+		t.Errorf("a restore in place of a rehearsal = %v, want it to ask whether it is one too", err)
+	}
 
 	conf, args = machine()
+	blank = testutil.Must(os.ReadFile(conf))(t)
 	broken.Store(true)
 	if _, err := r.run(args...); !strings.Contains(fmt.Sprint(err), "cannot be read") || strings.Contains(err.Error(), "--skip") {
 		t.Fatalf("restore from a failing bucket = %v, want that as the cause, and no file to skip", err)
+	}
+	if left := testutil.Must(os.ReadFile(conf))(t); !bytes.Equal(left, blank) {
+		t.Errorf("a restore that failed has left the configuration\n%s\nwant it as it was", left)
 	}
 	broken.Store(false)
 	r.must(args...)

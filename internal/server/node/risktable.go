@@ -16,7 +16,7 @@ import (
 // docs/operations/risks.md has a line for each.
 var riskTable = []risk{
 	{"rehearsal", ofRegion, (*Node).isRehearsal,
-		"Keep production's clients away from it. To run the region here, restore its backup again without --rehearsal."},
+		"Keep production's clients away from it. To run the region here, restore its backup again with --rehearsal=false."},
 	{"no_recovery_key", ofRegion, (*Node).noRecoveryKey,
 		"Create and register one ('trent operator recovery-key --help'), keep it offline, then save a new snapshot."},
 	{"seal_fails", ofNode, (*Node).sealFails,

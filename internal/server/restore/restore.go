@@ -127,6 +127,10 @@ func (r *Options) Run(ctx context.Context, cfg *config.File) (*Report, error) {
 	if exists && r.Rehearses() && !r.DryRun && !node.Rehearses(cfg) {
 		return nil, exit.Held(fmt.Errorf("%s holds a node that is no rehearsal: rehearse on another machine", cfg.DataDir))
 	}
+	if exists && r.Rehearsal == nil && !r.DryRun && node.Rehearses(cfg) {
+		return nil, exit.Held(fmt.Errorf("%s holds a rehearsal: give --rehearsal again, "+
+			"or --rehearsal=false to run the region here", cfg.DataDir))
+	}
 	keys, err := r.RecoveryKeys()
 	if err != nil {
 		return nil, err

@@ -22,7 +22,8 @@ type source struct {
 	catalog  *continuous.Catalog // nil for a snapshot alone
 	snapshot *continuous.File    // nil if Options.File is the snapshot
 	home     *continuous.Catalog // that snapshot is in
-	skipped  []string
+	left     []target.Object     // by Options.Skip, in either target
+	skipped  []string            // a note for each pattern
 	region   string
 }
 
@@ -51,6 +52,14 @@ func (r *Options) Find(ctx context.Context, region string) (string, error) {
 		}
 		return "", err
 	}
+	for _, pattern := range r.Skip {
+		n := len(slices.DeleteFunc(slices.Clone(s.left), func(o target.Object) bool { return !names(pattern, o.Name) }))
+		if n == 0 {
+			return "", exit.Usage(fmt.Errorf("--skip %s matches no file of the backup", pattern))
+		}
+		s.skipped = append(s.skipped,
+			fmt.Sprintf("--skip %s left out %d of the files: changes that only they have are lost", pattern, n))
+	}
 	r.source = s
 	return s.region, nil
 }
@@ -74,10 +83,13 @@ func (r *Options) findInTarget(ctx context.Context, s *source, region string) er
 		return continuous.SnapshotError(s.snapshot, err)
 	}
 	s.home = s.catalog
-	if r.Segments != "" {
-		return r.list(ctx, s, r.Segments)
+	if r.Segments == "" {
+		return nil
 	}
-	return nil
+	if err := r.list(ctx, s, r.Segments); err != nil {
+		return err
+	}
+	return r.checkCluster(s.catalog, s.snapshot.Header)
 }
 
 func (r *Options) chooseSnapshot(c *continuous.Catalog, region string) (*continuous.File, error) {
@@ -146,7 +158,7 @@ func (r *Options) list(ctx context.Context, s *source, location string) (err err
 		return err
 	}
 	s.catalog, err = continuous.ReadCatalog(ctx, from)
-	s.skipped = append(s.skipped, from.skipped...)
+	s.left = append(s.left, from.left...)
 	return err
 }
 
@@ -175,7 +187,7 @@ func (r *Options) snapshotPath() string {
 type skipping struct {
 	target.Target
 	patterns []string
-	skipped  []string // a note for each pattern
+	left     []target.Object
 }
 
 // List implements target.Target.
@@ -184,16 +196,13 @@ func (s *skipping) List(ctx context.Context) ([]target.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := slices.Clone(listed)
-	for _, pattern := range s.patterns {
-		matches := func(o target.Object) bool { return names(pattern, o.Name) }
-		if !slices.ContainsFunc(listed, matches) {
-			return nil, exit.Usage(fmt.Errorf("--skip %s matches no file in %s", pattern, s.Locate("")))
+	var all []target.Object
+	for _, o := range listed {
+		if slices.ContainsFunc(s.patterns, func(pattern string) bool { return names(pattern, o.Name) }) {
+			s.left = append(s.left, o)
+		} else {
+			all = append(all, o)
 		}
-		had := len(all)
-		all = slices.DeleteFunc(all, matches)
-		s.skipped = append(s.skipped, fmt.Sprintf("--skip %s left out %d of the files: changes that only they have are lost",
-			pattern, had-len(all)))
 	}
 	return all, nil
 }
