@@ -227,6 +227,8 @@ func (s *Service) removeBacking(ctx context.Context, st *fsm.State, b *fsm.Backi
 	}
 	if err != nil {
 		status = "FAILURE"
+	}
+	if err != nil && !s.Rehearsal() { // production may still use the key that a rehearsal deletes
 		s.log.Warn("the key of a deleted KMS key was left in an HSM cluster; delete it there by its CKA_ID",
 			"account", b.Account, "store", b.Store, "key", s.KeyARN(k), "cka_id", b.ID, "error", err)
 	}

@@ -75,7 +75,7 @@ func TestRestoreAdviceKeepsEveryKey(t *testing.T) {
 	before := files()
 
 	err := r.refusal(dir)
-	if text := fmt.Sprint(err); exit.Code(err) != exit.CodeHeld || !strings.Contains(text, production) || !strings.Contains(text, rehearsed) {
+	if text := fmt.Sprint(err); exit.Code(err) != 1 || !strings.Contains(text, production) || !strings.Contains(text, rehearsed) {
 		t.Fatalf("restore = %v, want it to ask for one of the two clusters", err)
 	}
 	first := listing.Clusters[0].Snapshots[0].Name

@@ -47,9 +47,6 @@ func (r *Options) Find(ctx context.Context, region string) (string, error) {
 		find = r.findInTarget
 	}
 	if err := find(ctx, s, region); err != nil {
-		if _, asks := errors.AsType[*continuous.WhichClusterError](err); asks {
-			return "", exit.Held(err)
-		}
 		return "", err
 	}
 	for _, pattern := range r.Skip {
