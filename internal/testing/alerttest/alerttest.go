@@ -4,7 +4,9 @@ package alerttest
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -22,8 +24,23 @@ import (
 // Every is the time between two scrapes as the rules see it. A test need not wait for it to pass.
 const Every = 15 * time.Second
 
-// rulesFile is relative to the packages that use this one, which are two levels deep.
-const rulesFile = "../../../deploy/prometheus/alerts.yml"
+// rulesFile is relative to the root of the repository.
+const rulesFile = "deploy/prometheus/alerts.yml"
+
+// readRules looks for the rules from the test's directory upwards.
+func readRules() ([]byte, error) {
+	dir, err := os.Getwd()
+	if err != nil {
+		return nil, err
+	}
+	for {
+		text, err := fs.ReadFile(os.DirFS(dir), rulesFile)
+		if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+			return text, err
+		}
+		dir = filepath.Dir(dir)
+	}
+}
 
 // Scrapes are the series that Prometheus would have. They are not safe for concurrent use.
 type Scrapes struct {
@@ -38,12 +55,12 @@ var selector = regexp.MustCompile(`\b(trent_\w+|up)\b(\{[^}]*\})?`)
 func New(t testing.TB) *Scrapes {
 	t.Helper()
 	s := &Scrapes{promtool: os.Getenv("TRENT_PROMTOOL"), series: map[string][]string{}}
-	if s.promtool == "" {
-		t.Skip("make alerts runs it")
-	}
-	text, err := os.ReadFile(rulesFile)
+	text, err := readRules() // also in a test that is skipped, so that every run finds a wrong path
 	if err != nil {
 		t.Fatal(err)
+	}
+	if s.promtool == "" {
+		t.Skip("make alerts runs it")
 	}
 	s.rules = string(text)
 	return s
