@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/internal/service/operator"
 )
 
@@ -23,6 +24,8 @@ const (
 	unshippedFails = 5 * time.Minute
 	// verifySlack is the time that a verification may take beyond its interval.
 	verifySlack = 10 * time.Minute
+	// snapshotSlack allows for an upload, and for a snapshot's last change, which can be an hour old.
+	snapshotSlack = 2 * time.Hour
 )
 
 // backupReport is backupStatus, except that work which has silently stopped counts as failing.
@@ -35,15 +38,18 @@ func (n *Node) backupReport() *operator.BackupStatus {
 	if n.shipper != nil {
 		unshipped = n.shipper.Status().Unshipped
 	}
-	return overdue(*own, n.service.Now(), unshipped, n.cfg.Backup.VerifyEvery)
+	return overdue(*own, n.service.Now(), unshipped, n.cfg.Backup)
 }
 
-func overdue(s operator.BackupStatus, now time.Time, unshipped, verifyEvery time.Duration) *operator.BackupStatus {
+func overdue(s operator.BackupStatus, now time.Time, unshipped time.Duration, b *config.Backup) *operator.BackupStatus {
 	switch {
 	case unshipped >= unshippedFails:
 		s.Error = fmt.Sprintf("a change has not been shipped for %v; the node's log says why", unshipped.Round(time.Second))
-	case s.State == operator.BackupVerified && now.Sub(s.VerifiedAt).Abs() > 2*verifyEvery+verifySlack:
+	case s.State == operator.BackupVerified && now.Sub(s.VerifiedAt).Abs() > 2*b.VerifyEvery+verifySlack:
 		s.Error = "no verification has ended since " + s.VerifiedAt.UTC().Format(time.RFC3339)
+	case s.State == operator.BackupVerified && s.VerifiedAt.Sub(s.RestorableUpTo) > 2*b.Interval+snapshotSlack:
+		// Without segments, an old snapshot passes verification for ever.
+		s.Error = "no new snapshot has reached the target; the node's log says why"
 	default:
 		return &s
 	}
@@ -60,19 +66,21 @@ func (n *Node) serveBackupReport() {
 // peerBackup is another node's last report, which is kept while that node is silent.
 type peerBackup struct {
 	report   *operator.BackupStatus
-	answered bool // in the last round
+	answered bool   // in the last round
+	era      uint32 // in which the report was asked for
 }
 
 func (n *Node) askBackups(ctx context.Context, others map[string]struct{}) map[string]peerBackup {
+	era := n.cluster.State().Era()
 	answers, _ := askNodes[*operator.BackupStatus](ctx, n, factsTimeout, methodNodeBackup, others)
 	before := n.peerRisks().backups
 	all := map[string]peerBackup{}
 	for id := range others {
-		report, answered := answers[id]
-		if !answered {
-			report = before[id].report
+		if report, answered := answers[id]; answered {
+			all[id] = peerBackup{report: report, answered: true, era: era}
+		} else {
+			all[id] = peerBackup{report: before[id].report, era: before[id].era}
 		}
-		all[id] = peerBackup{report, answered}
 	}
 	return all
 }
@@ -80,14 +88,18 @@ func (n *Node) askBackups(ctx context.Context, others map[string]struct{}) map[s
 // backupSummary never waits for other nodes or the target.
 func (n *Node) backupSummary() *operator.BackupSummary {
 	self, peers := n.cluster.Identity().NodeID, n.peerRisks().backups
+	st := n.cluster.State()
 	ids := append(slices.Clone(n.members.Nodes()), self)
 	slices.Sort(ids)
 	var reports []operator.NodeBackup
 	var unchecked []string
 	for _, id := range slices.Compact(ids) {
 		peer := peers[id]
-		if id == self {
-			peer = peerBackup{n.backupReport(), true}
+		switch {
+		case id == self:
+			peer = peerBackup{report: n.backupReport(), answered: true}
+		case peer.era != st.Era(): // region time was set back, so the report's times may lie ahead
+			peer = peerBackup{}
 		}
 		if !peer.answered {
 			unchecked = append(unchecked, id)
@@ -97,7 +109,7 @@ func (n *Node) backupSummary() *operator.BackupSummary {
 		}
 	}
 	s := operator.SummarizeBackup(reports, unchecked)
-	s.RecoveryKeyRehearsal = operator.LastRehearsal(n.cluster.State())
+	s.RecoveryKeyRehearsal = operator.LastRehearsal(st)
 	return s
 }
 

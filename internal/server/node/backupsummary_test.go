@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/internal/server/node"
 	"github.com/trentkms/trent/internal/service/operator"
 )
@@ -43,7 +44,7 @@ func wantBackup(t *testing.T, n *node.Node, state operator.BackupState, inError 
 // TestStoppedWorkIsFailing: no error is needed for a backup to stop being green.
 func TestStoppedWorkIsFailing(t *testing.T) {
 	t.Parallel()
-	now := time.Now()
+	now, b := time.Now(), &config.Backup{Interval: 6 * time.Hour, VerifyEvery: time.Hour}
 	for _, c := range []struct {
 		state            operator.BackupState
 		since, unshipped time.Duration
@@ -56,9 +57,18 @@ func TestStoppedWorkIsFailing(t *testing.T) {
 		{operator.BackupUnverified, 3 * time.Hour, 0, operator.BackupUnverified},
 		{operator.BackupUnknown, 0, 5 * time.Minute, operator.BackupFailing},
 	} {
-		got := node.Overdue(operator.BackupStatus{State: c.state, VerifiedAt: now.Add(-c.since)}, now, c.unshipped, time.Hour)
+		at := now.Add(-c.since)
+		got := node.Overdue(operator.BackupStatus{State: c.state, VerifiedAt: at, RestorableUpTo: at}, now, c.unshipped, b)
 		if got.State != c.want || (got.Error != "") != (c.want == operator.BackupFailing) {
 			t.Errorf("%+v is reported as %+v", c, got)
+		}
+	}
+	for age, want := range map[time.Duration]operator.BackupState{
+		8 * time.Hour: operator.BackupVerified, 24 * time.Hour: operator.BackupFailing,
+	} {
+		s := operator.BackupStatus{State: operator.BackupVerified, VerifiedAt: now, RestorableUpTo: now.Add(-age)}
+		if got := node.Overdue(s, now, 0, b); got.State != want {
+			t.Errorf("a verified snapshot of %v ago is reported as %s, want %s", age, got.State, want)
 		}
 	}
 }

@@ -113,5 +113,13 @@ var (
 func (n *Node) VerifyTarget(ctx context.Context)   { n.verifier.Verify(ctx, 0) }
 func (n *Node) MaintainTarget(ctx context.Context) { n.maintainTarget(ctx) }
 
+// OutdatePeerBackups puts the other nodes' reports into another era, as setting time back does.
+func (n *Node) OutdatePeerBackups() {
+	for id, peer := range n.peerRisks().backups {
+		peer.era++
+		n.peerRisks().backups[id] = peer
+	}
+}
+
 // AgeRefusedDeletion makes the next attempt to delete due.
 func (n *Node) AgeRefusedDeletion() { n.pruning.refused = n.pruning.refused.Add(-deleteAgain) }

@@ -185,6 +185,9 @@ func TestRisksOfTwoNodes(t *testing.T) {
 	stop()
 	a.AskRisks(ctx)
 	wantBackup(t, a, operator.BackupUnknown, "the bucket is full")
+	a.OutdatePeerBackups()
+	a.AskRisks(ctx)
+	wantBackup(t, a, operator.BackupUnknown, "")
 	want = []string{
 		"no_recovery_key", "no_recent_backup", "backup_not_shipped", "backup_not_verified", "dead_voter",
 		"too_few_voters", "even_voters", "pin_beside_token", "unchecked",
