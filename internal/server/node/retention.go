@@ -141,7 +141,7 @@ func (n backend) PruneBasis(ctx context.Context, snapshot string) (b operator.Pr
 	}
 	_, digest, err := retention.ReadWhole(ctx, n.target, snapshot, func(f *backup.File) error { return n.authenticate(ctx, st, f) })
 	switch {
-	case errors.Is(err, continuous.ErrTarget):
+	case errors.Is(err, continuous.ErrTarget), errors.Is(err, continuous.ErrNoDomainKey):
 		return b, err
 	case err != nil:
 		b.Damage = err.Error()
@@ -175,8 +175,7 @@ func (n *Node) authenticate(ctx context.Context, st *fsm.State, f *backup.File) 
 	if d == nil {
 		return fmt.Errorf("the region has no domain key version %d", f.Header.SealedUnder)
 	}
-	binding, sealed := f.SealedKey()
-	key, err := region.OpenBackupKey(ctx, n.module, d.ID, binding, sealed)
+	key, err := n.openBackupKey(ctx, &backup.DomainKey{Version: d.Version, ID: d.ID}, f)
 	if err != nil {
 		return err
 	}

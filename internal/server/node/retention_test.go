@@ -19,6 +19,8 @@ import (
 	"github.com/trentkms/trent/cluster/backup"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/hsm/hsmtest"
+	"github.com/trentkms/trent/internal/server/continuous"
 	"github.com/trentkms/trent/internal/server/node"
 	"github.com/trentkms/trent/internal/server/node/nodetest"
 	"github.com/trentkms/trent/internal/server/target"
@@ -77,7 +79,9 @@ func TestNodePrunes(t *testing.T) {
 	dir := t.TempDir()
 	f.Backup = &config.Backup{Interval: time.Hour, VerifyEvery: time.Hour, Directory: t.TempDir(), Keep: 1, Target: dir}
 	bucket, log := &guardedTarget{Directory: target.Directory(dir)}, &logLines{}
-	n := testutil.Must(node.OpenWith(f, slog.New(slog.NewTextHandler(log, nil)), true, node.Outside{Target: bucket}))(t)
+	logger := slog.New(slog.NewTextHandler(log, nil))
+	module := hsmtest.NewFaulty(testutil.Must(node.OpenHSM(f, true, logger))(t))
+	n := testutil.Must(node.OpenWith(f, logger, true, node.Outside{HSM: module, Target: bucket}))(t)
 	defer n.Close(ctx)
 	id, secret := node.NewCredentials()
 	if err := n.Initialize(ctx, f.Account, id, secret); err != nil {
@@ -145,6 +149,15 @@ func TestNodePrunes(t *testing.T) {
 	}
 	wantBackup(t, n, operator.BackupVerified, "")
 
+	// An HSM that is down says nothing about a snapshot.
+	bucket.mayDelete = true
+	module.Inject(hsmtest.Fault{Method: "DomainPRF"})
+	leaves("while the HSM is down", "1 2 3")
+	module.Heal()
+	if got := log.count(continuous.ErrNoDomainKey.Error()); got != 1 {
+		t.Errorf("the log names the HSM %d times as the reason why nothing is pruned, want once", got)
+	}
+
 	// Somebody without the HSM replaces the base by a file with the same header and a good digest.
 	good := testutil.Must(os.ReadFile(filepath.Join(dir, "3.snapshot")))(t)
 	var forged bytes.Buffer
@@ -153,7 +166,6 @@ func TestNodePrunes(t *testing.T) {
 		t.Fatal(err)
 	}
 	put("3.snapshot", forged.Bytes())
-	bucket.mayDelete = true
 	leaves("with a forged base", "2 3")
 	n.VerifyTarget(ctx)
 	put("3.snapshot", good)

@@ -80,7 +80,7 @@ func (r Pruner) Expired(ctx context.Context, period time.Duration) (*Plan, error
 	// The headers that are read now can rule out more.
 	for _, base := range bases(v.own, v.verified, v.now, period) {
 		p := below(v.own, base)
-		if p.Files() == 0 || base.Index > highest {
+		if p.Files() == 0 {
 			continue
 		}
 		damage, err := r.check(ctx, v.Catalog, base)
