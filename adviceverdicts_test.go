@@ -6,6 +6,9 @@ var adviceVerdicts = []struct {
 	advice         []string
 }{
 	{test: "internal/cli/operatorcmd/backupprune_test.go TestPruneAndRemoveCluster", advice: []string{
+		"docs/operations/backup.md: Delete the snapshots with an",
+		"docs/operations/backup.md: delete by generations yourself",
+		"docs/operations/backup.md: prune by hand",
 		"docs/operations/backup.md: prune s3://example-backup/eu-central-1/ --retention 45d --backup-s3-credentials-file",
 		"docs/operations/backup.md: remove-cluster 5c0b61ae-0d0c-4e0f-9a55-6f3d0c1e7b42",
 		"internal/cli/operatorcmd/backupprune.go: Delete all snapshots and segments",

@@ -110,7 +110,8 @@ groups:
           summary: "An upload or a verification of the region's backup fails; trent operator status has the error"
           runbook_url: docs/operations/alerts.md#trentbackupfailing
       - alert: TrentBackupNotVerified
-        expr: min by (region) (sum without (state) (trent_backup_state{state=~"pending|unknown|unverified"})) == 1
+        # Not for "unverified": to ship by a command alone is a choice, which the risks list.
+        expr: min by (region) (sum without (state) (trent_backup_state{state=~"pending|unknown"})) == 1
         for: 2h
         labels: {severity: warning}
         annotations:

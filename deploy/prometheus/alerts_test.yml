@@ -60,6 +60,8 @@ tests:
       - {series: 'trent_backup_state{region="write-only",instance="c1",state="pending"}', values: '0x300'}
       - {series: 'trent_backup_restorable_timestamp_seconds{region="write-only",instance="c1"}', values: '0x300'}
       - {series: 'trent_backup_covered_timestamp_seconds{region="write-only",instance="c1"}', values: '0+60x300'}
+      - {series: 'trent_backup_state{region="command",instance="e1",state="unverified"}', values: '1x300'}
+      - {series: 'trent_backup_state{region="command",instance="e1",state="unknown"}', values: '0x300'}
       # Without segments, a backup is as old as its last snapshot.
       - {series: 'trent_backup_restorable_timestamp_seconds{region="snapshots",instance="d1"}', values: '1x300'}
     promql_expr_test:

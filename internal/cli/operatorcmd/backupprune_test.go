@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -106,6 +107,31 @@ func (r *prunedRegion) addGeneration(name string) {
 	r.addKey()
 }
 
+// pruneByHand does what the manual advises those who ship by a command.
+func (r *prunedRegion) pruneByHand() {
+	t := r.T
+	doomed := testutil.Must(filepath.Glob(r.target + "/[^.]*.snapshot"))(t)
+	r.addGeneration("kept.snapshot")
+	if err := r.Node.ServeAdmin(); err != nil {
+		t.Fatal(err)
+	}
+	kept := filepath.Join(r.target, "kept.snapshot")
+	out := testutil.Must(r.Trent("", "", "operator", "snapshot", "verify", kept, "--socket", r.File.AdminSocket))(t)
+	var index uint64
+	testutil.Must(fmt.Sscanf(out, "ok: decrypted and intact, index %d", &index))(t)
+	for _, path := range testutil.Must(filepath.Glob(r.target + "/[^.]*.segment"))(t) {
+		last := strings.Split(filepath.Base(path), ".")[2]
+		if testutil.Must(strconv.ParseUint(last, 10, 64))(t) < index {
+			doomed = append(doomed, path)
+		}
+	}
+	for _, path := range doomed {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // readsEveryKey restores the region from its target, and decrypts with every key.
 func (r *prunedRegion) readsEveryKey() {
 	t := r.T
@@ -158,6 +184,10 @@ func TestPruneAndRemoveCluster(t *testing.T) {
 	r.keeps(exit.CodeHeld, "are lost", "remove-cluster", old, r.target)
 	r.keeps(0, "Would delete 1 snapshot", "remove-cluster", old, r.target, "--yes", "--dry-run")
 	r.must("Deleted 1 snapshot", "remove-cluster", old, r.target, "--yes")
+	r.readsEveryKey()
+
+	r.addKey()
+	r.pruneByHand()
 	r.readsEveryKey()
 }
 

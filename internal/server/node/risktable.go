@@ -26,7 +26,7 @@ var riskTable = []risk{
 	{"no_recent_backup", ofAllNodes, (*Node).noRecentBackup,
 		"Give at least one node a backup block. If one has it, its log says why saving or uploading fails."},
 	{"backup_not_shipped", ofAllNodes, (*Node).backupNotShipped,
-		"Set command in a node's backup block to a program that copies its last argument to another site. If one is set, the node's log says why it fails."},
+		"Set target in a node's backup block to a bucket or a directory at another site, or else a command. If one is set, the node's log says why it fails."},
 	{"backup_not_verified", ofRegion, (*Node).backupNotVerified,
 		"Set target in a node's backup block, with credentials that may list and read it. Start shipping nodes that are down."},
 	{"backup_not_versioned", ofNode, (*Node).backupNotVersioned,
