@@ -218,6 +218,7 @@ func (s *Server) greet(raw net.Conn, config tlsConfig) {
 		raw.Close()
 		return
 	}
+	handshake.Lift(conn)
 	st := conn.ConnectionState()
 	if st.NegotiatedProtocol == protoJoin {
 		s.serveJoin(conn)

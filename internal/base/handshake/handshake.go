@@ -1,6 +1,7 @@
 // Package handshake is the server side of TLS for every listener. It bounds what a client can make
 // a node read and keep before anybody knows the client: crypto/tls alone takes certificates of 256
-// KiB, and keeps them parsed, at 25 times that size, for as long as the connection lasts.
+// KiB, and keeps them parsed, at 25 times that size, for as long as the connection lasts. It also
+// collects a message of that size after the handshake, before it sees that none is due.
 package handshake
 
 import (
@@ -12,8 +13,8 @@ import (
 )
 
 const (
-	// MaxBytes is how much a client may send up to the end of its certificates. The largest
-	// certificate that IAM stores has 12 KiB.
+	// MaxBytes is how much a client may send in the handshake, and afterwards for one read. The
+	// largest certificate that IAM stores has 12 KiB, and a record of TLS at most 18 KiB.
 	MaxBytes = 32 << 10
 	// MaxValues is how many names, extensions and the like these certificates may have together.
 	MaxValues = 1024
@@ -41,17 +42,24 @@ func NewServer(base *tls.Config) *Server {
 				chosen = own
 			}
 		}
-		return hello.Conn.(*limited).lifting(chosen), nil
+		return counting(chosen), nil
 	}
 	return &Server{shared}
 }
 
-// Conn is tls.Server within the limits.
+// Conn is tls.Server within the limits. After the handshake, call Renew before each read, or Lift.
 func (s *Server) Conn(raw net.Conn) *tls.Conn {
 	return tls.Server(&limited{Conn: raw, left: MaxBytes}, s.config)
 }
 
-// Listener is tls.NewListener within the limits.
+// Renew lets the next read of a Server's connection take MaxBytes. No read may be under way.
+func Renew(c *tls.Conn) { c.NetConn().(*limited).left = MaxBytes }
+
+// Lift ends the limit on the bytes of a Server's connection. It is for listeners with few places.
+// No read may be under way.
+func Lift(c *tls.Conn) { c.NetConn().(*limited).lifted = true }
+
+// Listener is tls.NewListener with the connections of Conn.
 func (s *Server) Listener(ln net.Listener) net.Listener { return listener{ln, s} }
 
 type listener struct {
@@ -68,7 +76,7 @@ func (l listener) Accept() (net.Conn, error) {
 	return l.server.Conn(raw), nil
 }
 
-// limited is the connection beneath TLS, whose lock orders all uses of the fields.
+// limited is the connection beneath TLS. Only its reader uses the fields.
 type limited struct {
 	net.Conn
 	left   int
@@ -91,20 +99,16 @@ func (c *limited) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// lifting returns a configuration that lifts the limit once the client's certificates, if any, are
-// accepted.
-func (c *limited) lifting(config *tls.Config) *tls.Config {
+// counting returns a configuration that also refuses certificates of more than MaxValues.
+func counting(config *tls.Config) *tls.Config {
 	own := config.Clone()
 	own.VerifyConnection = func(state tls.ConnectionState) error {
 		if valuesOf(state.PeerCertificates) > MaxValues {
 			return errValues
 		}
 		if config.VerifyConnection != nil {
-			if err := config.VerifyConnection(state); err != nil {
-				return err
-			}
+			return config.VerifyConnection(state)
 		}
-		c.lifted = true
 		return nil
 	}
 	return own

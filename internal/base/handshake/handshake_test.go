@@ -1,7 +1,13 @@
 package handshake
 
 import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"crypto/tls"
+	"encoding/hex"
 	"errors"
 	"io"
 	"io/fs"
@@ -29,7 +35,11 @@ func connect(t *testing.T, s *Server, client *tls.Config) (tls.ConnectionState, 
 		}
 	}()
 	c := testutil.Must(ln.Accept())(t).(*tls.Conn)
-	_, err := io.CopyN(io.Discard, c, 2*MaxBytes)
+	err := c.Handshake()
+	for left, n := 2*MaxBytes, 0; left > 0 && err == nil; left -= n {
+		Renew(c)
+		n, err = c.Read(make([]byte, left))
+	}
 	_ = c.Close()
 	<-done
 	return c.ConnectionState(), err
@@ -68,6 +78,53 @@ func TestLimits(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// TestMessageAfterHandshake: crypto/tls would keep 256 KiB of a certificate that is not due.
+func TestMessageAfterHandshake(t *testing.T) {
+	t.Parallel()
+	own := []tls.Certificate{memorytest.Certificate(t, "server", 1)}
+	s := NewServer(&tls.Config{Certificates: own, MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true})
+	near, far := net.Pipe()
+	defer func() { _ = near.Close() }()
+	read := make(chan error, 1)
+	go func() {
+		defer func() { _ = far.Close() }()
+		c := s.Conn(far)
+		err := c.Handshake()
+		if err == nil {
+			Renew(c)
+			_, err = c.Read(make([]byte, 1))
+		}
+		read <- err
+	}()
+	var keyLog bytes.Buffer
+	client := tls.Client(near, &tls.Config{InsecureSkipVerify: true, KeyLogWriter: &keyLog}) //nolint:gosec // the test's own server
+	if err := client.Handshake(); err != nil {
+		t.Fatal(err)
+	}
+	if client.ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
+		t.Skip("this processor prefers another cipher")
+	}
+
+	// The records are made as in sections 5.2 and 7.3 of RFC 8446.
+	logged := regexp.MustCompile(`CLIENT_TRAFFIC_SECRET_0 \w+ (\w+)`).FindStringSubmatch(keyLog.String())
+	secret := testutil.Must(hex.DecodeString(logged[1]))(t)
+	key := testutil.Must(hkdf.Expand(sha256.New, secret, "\x00\x10\x09tls13 key\x00", 16))(t)
+	iv := testutil.Must(hkdf.Expand(sha256.New, secret, "\x00\x0c\x08tls13 iv\x00", 12))(t)
+	aead := testutil.Must(cipher.NewGCM(testutil.Must(aes.NewCipher(key))(t)))(t)
+	const header = "\x17\x03\x03\x40\x11"
+	// The first piece announces a certificate of 256 KiB. The last byte is the type of the record.
+	piece := []byte("\x0b\x04\x00\x00" + strings.Repeat("\x00", 16<<10-4) + "\x16")
+	for sequence := range byte(15) {
+		nonce := bytes.Clone(iv)
+		nonce[11] ^= sequence
+		_, _ = near.Write(aead.Seal([]byte(header), nonce, piece, []byte(header))) // the server's error is what counts
+	}
+	_ = near.Close()
+	if err := <-read; !errors.Is(err, errBytes) {
+		t.Errorf("Read(240 KiB of a message of the handshake) = %v, want %v", err, errBytes)
 	}
 }
 

@@ -3,6 +3,7 @@ package kmip_test
 import (
 	"crypto/tls"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -157,7 +158,16 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// TestClientLeaves: the rest of a batch is not performed. A client that waits keeps its connection.
+// halfClosing ends its side of the connection after one message.
+type halfClosing struct{ *tls.Conn }
+
+func (c halfClosing) Write(message []byte) (int, error) {
+	n, err := c.Conn.Write(message)
+	return n, errors.Join(err, c.CloseWrite())
+}
+
+// TestClientLeaves: the rest of a batch is not performed. A client that waits keeps its connection,
+// and gets its answer also if it has ended its own side.
 func TestClientLeaves(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -166,8 +176,12 @@ func TestClientLeaves(t *testing.T) {
 	pairs := func(n int) string {
 		return strings.Repeat("CreateKeyPair "+newRSA+" | ", n-1) + "CreateKeyPair " + newRSA
 	}
-	if got := s.ask(pairs(4)); strings.Count(got, "ok ") != 4 {
-		t.Errorf("four CreateKeyPair = %s, want success", got)
+	half := l.connect(dir, 4)
+	half.conn = halfClosing{half.conn.(*tls.Conn)}
+	for _, waiting := range []*session{s, half} {
+		if got := waiting.ask(pairs(4)); strings.Count(got, "ok ") != 4 {
+			t.Errorf("four CreateKeyPair on a %T = %s, want success", waiting.conn, got)
+		}
 	}
 	testutil.Must(s.conn.Write(s.encode(pairs(64))))(t)
 	l.must(s.conn.Close())

@@ -43,6 +43,7 @@ type message struct {
 	// placeholder is the identifier that items without one mean.
 	placeholder string
 	wanted      context.Context // ends when the client has gone
+	unwatch     func()          // ends the watch for that
 
 	answered ttlv.Writer // the items before the current one
 	at       int         // the current one
@@ -154,9 +155,14 @@ func (m *message) Encode(r *pipeline.Request, buf []byte) []byte {
 		return buf
 	}
 	w, failed := &ttlv.Writer{B: buf}, r.Outcome.Err != nil
+	m.ended = m.at == len(m.items)-1 || failed && (!m.goOn || !m.known)
 	if !failed { // an error must always find room
+		size := r.Output.(*call).size() + itemFrame
+		if m.ended {
+			size += responseFrame + len(m.answered.B)
+		}
 		w.Memory = r
-		w.Grow(responseFrame + len(m.answered.B) + r.Output.(*call).size() + itemFrame)
+		w.Grow(size)
 	}
 	item := func() {
 		w.Add(m.items[m.at].Get(tagOperation), m.items[m.at].Get(tagUniqueBatchItemID))
@@ -166,7 +172,7 @@ func (m *message) Encode(r *pipeline.Request, buf []byte) []byte {
 		}
 		w.Add(number(tagResultStatus, 0), ttlv.Item{Tag: tagResponsePayload, Type: ttlv.Structure, Value: r.Output.(*call).out.B})
 	}
-	if m.ended = m.at == len(m.items)-1 || failed && (!m.goOn || !m.known); !m.ended {
+	if !m.ended {
 		w.Struct(tagBatchItem, item)
 		return w.B
 	}
@@ -189,9 +195,10 @@ func (m *message) Send(_ *pipeline.Request, response []byte) {
 	switch {
 	case m.again:
 	case m.ended:
+		m.unwatch()
 		_ = m.wire.SetWriteDeadline(time.Now().Add(writeTimeout)) // a failure shows in the write
-		_, err := m.wire.Write(response)
-		m.broken = err != nil
+		_, err := m.wire.Write(response[m.probed:])
+		m.broken, m.probed = err != nil, 0
 	default:
 		m.answered.Raw(response)
 		m.at, m.room = m.at+1, m.room-len(response)

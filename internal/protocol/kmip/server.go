@@ -198,6 +198,16 @@ type conn struct {
 	digest [sha256.Size]byte // of the client's certificate
 	known  bool              // the last request had a caller
 	broken bool              // an answer could not be sent
+	probed int               // how many bytes of the next response are sent already
+}
+
+// renewing reads within the limit of package handshake.
+type renewing struct{ wire *tls.Conn }
+
+// Read implements io.Reader.
+func (r renewing) Read(p []byte) (int, error) {
+	handshake.Renew(r.wire)
+	return r.wire.Read(p)
 }
 
 func (s *Server) serve(raw net.Conn) {
@@ -214,7 +224,7 @@ func (s *Server) serve(raw net.Conn) {
 	if !c.handshake() {
 		return
 	}
-	for in := bufio.NewReaderSize(c.wire, 16); ; { // only to wait for a message without a deadline
+	for in := bufio.NewReaderSize(renewing{c.wire}, 16); ; { // only to wait for a message without a deadline
 		idle := time.Time{}
 		if !c.known {
 			idle = time.Now().Add(strangerTimeout)
@@ -240,10 +250,9 @@ func (c *conn) exchange(raw net.Conn, in *bufio.Reader) bool {
 	if err == nil {
 		err = m.open(request.B)
 	}
-	var unwatch func()
-	m.wanted, unwatch = c.watch(in)
+	m.wanted, m.unwatch = c.watch(in)
 	m.serve(err)
-	unwatch()
+	m.unwatch()
 	if !c.mark(raw, false) || c.broken || c.cfg.Draining() {
 		return false
 	}
@@ -257,25 +266,49 @@ func (c *conn) exchange(raw net.Conn, in *bufio.Reader) bool {
 	return true
 }
 
-// watch returns a context that ends when the client has gone. stop must be called before in is read
-// again.
+// watch returns a context that ends when the client has gone. stop must be called before the
+// connection is used again, and may be called twice.
 func (c *conn) watch(in *bufio.Reader) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(c.life)
 	_ = c.wire.SetReadDeadline(time.Time{}) // a failure shows in the read
 	watched := make(chan struct{})
 	timer := time.AfterFunc(watchAfter, func() {
 		defer close(watched)
-		if _, err := in.Peek(1); err != nil {
+		_, err := in.Peek(1)
+		if errors.Is(err, io.EOF) {
+			err = c.probe(ctx)
+		}
+		if err != nil {
 			cancel()
 		}
 	})
-	return ctx, func() {
+	return ctx, sync.OnceFunc(func() {
+		cancel()
 		if !timer.Stop() {
 			_ = c.wire.SetReadDeadline(time.Unix(1, 0)) // ends the read, and leaves the connection whole
 			<-watched
 		}
-		cancel()
+	})
+}
+
+// responseStart is how every response begins: its tag and its type.
+const responseStart = "\x42\x00\x7B\x01"
+
+// probe fails if a client that sends no more does not wait for its answer either. Only writes show
+// that: the first one has the connection reset, and a later one fails.
+func (c *conn) probe(ctx context.Context) error {
+	_ = c.wire.SetWriteDeadline(time.Now().Add(writeTimeout)) // a failure shows in the write
+	for wait := watchAfter; c.probed < len(responseStart) && ctx.Err() == nil; wait *= 2 {
+		if _, err := c.wire.Write([]byte{responseStart[c.probed]}); err != nil {
+			return err
+		}
+		c.probed++
+		select {
+		case <-ctx.Done():
+		case <-time.After(wait):
+		}
 	}
+	return nil
 }
 
 func (c *conn) handshake() bool {

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"github.com/trentkms/trent/internal/base/handshake"
 )
 
 // maxHeaderLines bounds the lines of a request's header. net/http bounds only the bytes, and keeps
@@ -77,6 +79,12 @@ type secureLinesConn struct {
 	linesConn
 	tls *tls.Conn
 	log *log.Logger
+}
+
+// Read implements net.Conn.
+func (c *secureLinesConn) Read(p []byte) (int, error) {
+	handshake.Renew(c.tls)
+	return c.linesConn.Read(p)
 }
 
 // CloseWrite lets net/http end a connection without losing the last response.
