@@ -65,10 +65,7 @@ func has(gaps []audit.Gap, reason audit.GapReason) bool {
 	return slices.ContainsFunc(gaps, func(g audit.Gap) bool { return g.Reason == reason })
 }
 
-var (
-	errSilentNode = fault.Unavailable(errors.New("a node has not reported its counts"))
-	errNoRoom     = fault.Unavailable(errors.New("the account has its share of the memory for answers"))
-)
+var errSilentNode = fault.Unavailable(errors.New("a node has not reported its counts"))
 
 // The statistics are those that need no more than count, sum, minimum and maximum.
 var statistics = []string{"SampleCount", "Average", "Sum", "Minimum", "Maximum"}
@@ -123,7 +120,6 @@ func (in *listMetricsInput) query(c *region.Call) (usage.Query, error) {
 const (
 	metricsPerPage = 500
 	keySteps       = 32 // to look at a key
-
 )
 
 func (g *Region) listMetrics(ctx context.Context, c *region.Call, in *listMetricsInput) (*listMetricsOutput, error) {
@@ -356,10 +352,10 @@ func (g *Region) getMetricData(ctx context.Context, c *region.Call, in *getDataI
 		for _, p := range points {
 			r.Times, r.Values = append(r.Times, p.at), append(r.Values, p.statistic(q.Stat.Stat))
 		}
-		if !c.Work.Fits(answer.Size(&r)) {
-			return nil, errNoRoom
+		if !answer.Add(c.Work, &out.Results, r) {
+			out.NextToken = shape.Some(fmt.Sprintf("%d/%d", i, sent))
 		}
-		out.Results, room = append(out.Results, r), room-len(points)
+		room -= len(points)
 	}
 	return out, nil
 }

@@ -3,8 +3,10 @@ package cloudwatch
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
+	"github.com/trentkms/trent/region/shape"
 	"github.com/trentkms/trent/region/work"
 )
 
@@ -162,11 +165,22 @@ func TestPointsTakeMemory(t *testing.T) {
 		return &usage.Report{Points: slices.Repeat([]usage.Counts{{usage.Denied: 1}}, int(q.To.Sub(q.From)/q.Period))}
 	}}
 	query := dataQuery{ID: "a", Stat: &metricStat{Metric: callMetric("Decrypt"), Period: 60, Stat: "Sum"}}
-	in := &getDataInput{Queries: slices.Repeat([]dataQuery{query}, 100), Start: noon.Add(-day), End: noon}
-	for bytes, want := range map[int]error{work.Bytes: nil, 1 << 20: errNoRoom} {
-		c := &region.Call{Now: noon, Caller: &region.Caller{}, Work: new(work.NewQueued(t.Context(), room{bytes: bytes}))}
-		if _, err := g.getMetricData(t.Context(), c, in); !errors.Is(err, want) {
-			t.Errorf("GetMetricData(a full page) with room for %d bytes = %v, want %v", bytes, err, want)
+	const period = 210 // minutes, so that 480 queries have the most points of a page
+	for _, page := range []struct {
+		room  int
+		label string
+		whole bool
+	}{{work.Bytes, "a", true}, {1 << 20, "a", false}, {work.Bytes, strings.Repeat("<", 255), false}} {
+		query.Label = shape.Some(page.label)
+		in := &getDataInput{Queries: slices.Repeat([]dataQuery{query}, 480), Start: noon.Add(-period * time.Minute), End: noon}
+		c := &region.Call{Now: noon, Caller: &region.Caller{}, Work: new(work.NewQueued(t.Context(), room{bytes: page.room}))}
+		out, err := g.getMetricData(t.Context(), c, in)
+		if err != nil {
+			t.Fatalf("GetMetricData(labels of %d bytes) with room for %d bytes = %v, want a page", len(page.label), page.room, err)
+		}
+		if n := len(out.Results); (n == 480) != page.whole || !page.whole && out.NextToken.Value != fmt.Sprint(n, "/0") {
+			t.Errorf("GetMetricData(labels of %d bytes) with room for %d bytes = %d results and the token %q, want all: %t, else a token for the next",
+				len(page.label), page.room, n, out.NextToken.Value, page.whole)
 		}
 	}
 }
