@@ -50,7 +50,7 @@ func (c *Catalog) Choose(name string, until time.Time) (*Cluster, error) {
 			known = len(all) == 1 || !region.IsRehearsal(chosen.ID)
 		case other.Region != chosen.Region || other.Partition != chosen.Partition:
 		case other.incarnation() < chosen.incarnation():
-			known = !last.After(began)
+			known = !last.After(began) && !InFuture(began) // a clock that was ahead tells no order
 		case other.incarnation() > chosen.incarnation():
 			known = !until.IsZero() && !first.Before(until)
 		}

@@ -48,6 +48,7 @@ func TestChooseNeverGuesses(t *testing.T) {
 		"back before the rehearsal":       {[]string{"a 0 1", "b 1 3", "a 0 4"}, 2, "a 0 1"},
 		"only the rehearsal reaches back": {[]string{"b 1 1", "a 0 3"}, 2, asks},
 		"restored after a rehearsal":      {[]string{"a 0 1", "b 1 2", "a 0 3", "c 2 4"}, 0, "c 2 4"},
+		"a rehearsal with a clock ahead":  {[]string{"a 0 1", "b 1 9000000000", "a 0 3"}, 0, asks},
 		"two regions of one name":         {[]string{"a 0 1", "b 0 2"}, 0, asks},
 		"a marked rehearsal":              {[]string{"a 0 1", region.RehearsalID("x-y") + " 1 2"}, 0, asks},
 		"nothing so old":                  {[]string{"a 0 3"}, 2, "has no snapshot of region r from before"},

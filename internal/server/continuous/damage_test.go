@@ -234,13 +234,17 @@ func (k *keeper) wants(state operator.BackupState) operator.BackupStatus {
 	return got
 }
 
-// restore returns the state that a restore of the region's cluster makes of a target.
+// restore returns the state that a restore makes of a target. The operator names the region's
+// cluster only if the restore asks.
 func (s *site) restore(from target.Target, until time.Time) (*continuous.Replayed, error) {
 	c, err := continuous.ReadCatalog(s.Context(), from)
 	if err != nil {
 		return nil, err
 	}
-	own, err := c.Cluster(s.base.Region().ClusterID)
+	own, err := c.Choose(s.base.Region().Name, until)
+	if _, asks := errors.AsType[*continuous.WhichClusterError](err); asks {
+		own, err = c.Cluster(s.base.Region().ClusterID)
+	}
 	if err != nil {
 		return nil, err
 	}

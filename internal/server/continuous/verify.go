@@ -175,8 +175,11 @@ func (v *Verifier) list(ctx context.Context, ref *reference, out *Verification) 
 	if err != nil {
 		return nil, fmt.Errorf("%s has no snapshot of cluster %s", c.Target.Locate(""), ref.header.ClusterID)
 	}
-	if chosen, _ := c.Choose(own.Region, time.Time{}); chosen != own && len(own.Snapshots) > 0 {
+	switch chosen, err := c.Choose(own.Region, time.Time{}); {
+	case err != nil && len(own.Snapshots) > 0:
 		out.note("the target has another cluster of this region, so a restore needs --cluster %s", own.ID)
+	case err == nil && chosen != own: // after a new snapshot, a restore asks which cluster to take
+		return nil, fmt.Errorf("a restore without --cluster %s would take cluster %s, whose files are newer", own.ID, chosen.ID)
 	}
 	return c.SnapshotOf(own, time.Time{})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/internal/testing/testutil"
+	"github.com/trentkms/trent/region"
 )
 
 func (k *keeper) fails(want string) {
@@ -224,6 +225,22 @@ func TestOtherClusterIsOnlyNoted(t *testing.T) {
 		if notes := strings.Join(k.wants(operator.BackupVerified).Notes, "\n"); !strings.Contains(notes, want) {
 			s.Errorf("Notes = %s\nwant %q", notes, want)
 		}
+	})
+}
+
+// Until the region ships again, such a rehearsal looks like its successor.
+func TestNewerClusterIsHealed(t *testing.T) {
+	runSite(t, false, func(s *site, k *keeper) {
+		s.sleep(time.Second)
+		h := region.BackupHeader(s.leader.State())
+		h.ClusterID, h.CreatedAt = "other", s.Now().UnixMilli()
+		h.Index += 1 << 32
+		path := filepath.Join(s.TempDir(), "other.snapshot")
+		writeHeader(s, path, h)
+		s.bucket.store("other.snapshot", testutil.Must(os.ReadFile(path))(s))
+		s.sleep(time.Second)
+		k.fails("would take cluster other")
+		s.ok(s.has(s.bucket, k.wants(operator.BackupVerified).RestorableUpTo))
 	})
 }
 
