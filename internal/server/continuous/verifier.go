@@ -46,7 +46,11 @@ type Verifier struct {
 	mu      sync.Mutex
 	status  operator.BackupStatus
 	era     uint32 // in which the times of status were taken
+	basis   string // with which the verified snapshot opens
 	reached uint64 // the index that a restore reaches
+	// damaged counts the segments that were damaged before their upload, examined those of them that
+	// a verification has seen.
+	damaged, examined int
 	// meanwhile are the segments that were read back during a verification; nil if none runs.
 	meanwhile []backup.Header
 	// refused says that the last upload failed, recovered that one has succeeded after such a failure.
@@ -64,12 +68,14 @@ func NewVerifier(cfg VerifierConfig) *Verifier {
 func (v *Verifier) Verify(ctx context.Context, shipped uint64) *Verification {
 	v.mu.Lock()
 	v.meanwhile = []backup.Header{}
+	damaged := v.damaged
 	v.mu.Unlock()
 	out := v.verify(ctx, shipped)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if out.cause != notBegun {
 		v.learn(out)
+		v.examined = damaged
 	}
 	for i := range v.meanwhile {
 		v.extend(&v.meanwhile[i])
@@ -81,7 +87,7 @@ func (v *Verifier) Verify(ctx context.Context, shipped uint64) *Verification {
 
 func (v *Verifier) learn(out *Verification) {
 	v.status = v.current()
-	v.era = out.era
+	v.era, v.basis = out.era, out.basis
 	s, now := &v.status, v.cfg.Region.Now().UTC()
 	if len(out.notes) > maxNotes {
 		out.notes = append(out.notes[:maxNotes], fmt.Sprintf("%d more notes are left out", len(out.notes)-maxNotes))
@@ -113,13 +119,20 @@ func (v *Verifier) extend(h *backup.Header) {
 	if v.status.State != operator.BackupVerified || h.Segment.After > v.reached || h.Index < v.reached {
 		return
 	}
-	if v.cfg.Local().Era() != v.era {
+	if v.overtaken() {
 		return
 	}
 	v.reached = h.Index
 	if covers := time.UnixMilli(h.Segment.Covers); covers.After(v.status.RestorableUpTo) && !covers.After(v.cfg.Region.Now()) {
 		v.status.RestorableUpTo = covers.UTC()
 	}
+}
+
+// overtaken reports whether the last verification says nothing about the segments that follow:
+// region time was set back, its snapshot may not open with today's keys, or a segment is damaged.
+func (v *Verifier) overtaken() bool {
+	st := v.cfg.Local()
+	return st.Era() != v.era || basis(st) != v.basis || v.damaged != v.examined
 }
 
 // Status never waits for a disk, a target or an HSM.
@@ -143,14 +156,14 @@ func (v *Verifier) current() operator.BackupStatus {
 	return s
 }
 
-// outdated reports whether a verification should come before its time: region time was set back,
+// outdated reports whether a verification should come before its time: the last one is overtaken,
 // or a target that failed takes files again.
 func (v *Verifier) outdated() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch v.status.State {
 	case operator.BackupVerified:
-		return v.cfg.Local().Era() != v.era
+		return v.overtaken()
 	case operator.BackupFailing:
 		return v.recovered
 	}
@@ -190,17 +203,35 @@ func (v *Verifier) readBack(ctx context.Context, path string) error {
 	case !strings.HasSuffix(path, segmentSuffix):
 		return nil // a verification follows each snapshot
 	}
-	h, err := readHeader(path, true)
+	h, err := checkSegment(path)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if errors.Is(err, backup.ErrFile) { // to upload it again would only hold up all later segments
+		v.damaged++
+		return nil
+	}
 	if err != nil {
 		return err
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
 	if v.meanwhile != nil {
 		v.meanwhile = append(v.meanwhile, h)
 	}
 	v.extend(&h)
 	return nil
+}
+
+// checkSegment returns the header of a segment in the spool, if the file's digest matches.
+func checkSegment(path string) (h backup.Header, _ error) {
+	from, err := os.Open(path) //nolint:gosec // the operator names the directory
+	if err != nil {
+		return h, err
+	}
+	defer func() { _ = from.Close() }()
+	f, err := backup.Open(from)
+	if err != nil {
+		return h, err
+	}
+	return f.Header, f.Check()
 }
 
 // digestOf returns the SHA-256 of a file that was just opened, and closes it.

@@ -31,6 +31,7 @@ type Verification struct {
 
 	cause     cause
 	era       uint32 // of the region's state
+	basis     string // of the region's state
 	reached   uint64 // the index that a restore reaches
 	upTo      time.Time
 	destroyed []operator.DestroyedFiles
@@ -79,6 +80,7 @@ type reference struct {
 	hash     [sha256.Size]byte
 	recovery []fsm.RecoveryKey
 	era      uint32
+	basis    string
 	// covers is a time before which every acknowledged change is in the state.
 	covers time.Time
 	// eraBegan is a time before every change of this era.
@@ -93,7 +95,10 @@ func (v *Verifier) reference(ctx context.Context) (*reference, error) {
 	if st.Region() == nil || st.ActiveDomainKey() == nil {
 		return nil, errors.New("the region is not initialized")
 	}
-	ref := &reference{header: region.BackupHeader(st), hash: fsm.Hash(st), era: st.Era(), covers: covers, eraBegan: eraBegan(st)}
+	ref := &reference{
+		header: region.BackupHeader(st), hash: fsm.Hash(st), era: st.Era(), basis: basis(st),
+		covers: covers, eraBegan: eraBegan(st),
+	}
 	for k := range st.RecoveryKeys() {
 		ref.recovery = append(ref.recovery, *k)
 	}
@@ -124,7 +129,7 @@ func (v *Verifier) verify(ctx context.Context, shipped uint64) *Verification {
 		if err != nil {
 			return &Verification{Err: err, cause: notBegun}
 		}
-		out := &Verification{era: ref.era}
+		out := &Verification{era: ref.era, basis: ref.basis}
 		var unshipped error
 		if v.cfg.Shipper != nil {
 			unshipped = v.cfg.Shipper.Flush(ctx)

@@ -180,6 +180,37 @@ func TestSnapshotMustOpenWithEachRecoveryKey(t *testing.T) {
 	})
 }
 
+// Segments go on while the snapshot that a new recovery key needs cannot be saved.
+func TestNewRecoveryKeyEndsTheClaim(t *testing.T) {
+	runSite(t, true, func(s *site, k *keeper) {
+		s.ok(os.RemoveAll(k.snapshots))
+		s.changeRecoveryKey()
+		s.changes(2)
+		if got := k.wants(operator.BackupFailing); !got.RestorableUpTo.IsZero() {
+			s.Errorf("Status = %+v, want no claim", got)
+		}
+	})
+}
+
+// The target returns such a segment just as it was uploaded.
+func TestSegmentDamagedInTheSpool(t *testing.T) {
+	runSite(t, true, func(s *site, k *keeper) {
+		s.bucket.set(full)
+		s.changes(1)
+		before := k.verifier.Status().RestorableUpTo
+		path := testutil.Must(filepath.Glob(filepath.Join(k.spool, "*.segment")))(s)[0]
+		s.ok(os.Truncate(path, testutil.Must(os.Stat(path))(s).Size()-1))
+		s.bucket.set(works)
+		s.changes(2)
+		if got := k.verifier.Status(); k.saves == 1 && got.RestorableUpTo.After(before) {
+			s.Errorf("Status = %+v without a new snapshot, want no time after %v", got, before)
+		}
+		s.sleep(time.Minute)
+		k.wants(operator.BackupVerified)
+		s.ok(s.has(s.bucket, time.Now()))
+	})
+}
+
 func TestDestroyedDomainKeyIsNoFailure(t *testing.T) {
 	runSite(t, true, func(s *site, k *keeper) {
 		s.changes(2)
