@@ -18,6 +18,7 @@ import (
 type generation struct {
 	snapshot *File
 	segments []*File
+	next     uint64 // the index of the next snapshot
 }
 
 // olderGenerations returns the generations of a cluster before a snapshot, oldest first.
@@ -37,7 +38,8 @@ func olderGenerations(in *Cluster, newest *File) (all []generation) {
 			break
 		}
 		take(f.Index)
-		all = append(all, generation{f, take(in.Snapshots[i+1].Index)})
+		next := in.Snapshots[i+1].Index
+		all = append(all, generation{f, take(next), next})
 	}
 	return all
 }
@@ -92,10 +94,29 @@ func (v *Verifier) nextInTurn(all []generation) generation {
 }
 
 func (v *Verifier) replayOlder(ctx context.Context, c *Catalog, in *Cluster, g generation) error {
+	// One node's chain can begin in the middle of another's segment that ends after the generation.
+	last, err := c.across(ctx, in, g.next)
+	if err != nil {
+		return err
+	}
 	alone := *in
-	alone.Snapshots, alone.Segments = []*File{g.snapshot}, g.segments
-	_, err := v.replay(ctx, &Catalog{Target: c.Target, Clusters: []*Cluster{&alone}}, g.snapshot, 0)
+	alone.Snapshots, alone.Segments = []*File{g.snapshot}, slices.Concat(g.segments, last)
+	_, err = v.replay(ctx, &Catalog{Target: c.Target, Clusters: []*Cluster{&alone}}, g.snapshot, 0)
 	return err
+}
+
+// across returns the segments that begin before an index and reach it.
+func (c *Catalog) across(ctx context.Context, in *Cluster, index uint64) ([]*File, error) {
+	var first []*File // of each chain
+	seen := map[string]bool{}
+	for _, f := range in.Segments {
+		if f.Index >= index && !seen[f.Chain] {
+			seen[f.Chain] = true
+			first = append(first, f)
+		}
+	}
+	err := c.ReadHeaders(ctx, first)
+	return slices.DeleteFunc(first, func(f *File) bool { return f.Header == nil || f.Header.Segment.After >= index }), err
 }
 
 func (v *Verification) listDestroyed(version uint32, g generation) {

@@ -243,6 +243,19 @@ func TestOlderGenerationsAreCheckedInTurn(t *testing.T) {
 	})
 }
 
+func TestSecondNodeLeavesNoHole(t *testing.T) {
+	runSite(t, true, func(s *site, k *keeper) {
+		s.changes(1)
+		s.commit(&fsm.OperatorEvent{Name: "Join"})
+		s.join("b", true)
+		s.changes(1)
+		s.ok(k.verify())
+		if notes := k.wants(operator.BackupVerified).Notes; len(notes) > 0 {
+			s.Errorf("Notes = %q, want none", notes)
+		}
+	})
+}
+
 // A rehearsal of an earlier release shipped into the target, and has the higher indexes.
 func TestOtherClusterIsOnlyNoted(t *testing.T) {
 	runSite(t, true, func(s *site, k *keeper) {
