@@ -178,6 +178,10 @@ func (s *Shipper) Close(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, farewell)
 	defer cancel()
+	if err := s.cutting.Acquire(ctx, 1); err != nil { // a Flush may be about to cut at an older state
+		return err
+	}
+	defer s.cutting.Release(1)
 	return errors.Join(s.cut(ctx, s.local(), 0, true), s.drain(ctx))
 }
 

@@ -1,16 +1,21 @@
 package continuous_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/server/continuous"
 	"github.com/trentkms/trent/internal/service/operator"
 	"github.com/trentkms/trent/internal/testing/testutil"
 	"github.com/trentkms/trent/region"
@@ -336,6 +341,50 @@ func TestRegionTimeWasAhead(t *testing.T) {
 			if age := time.Since(covered); age < 0 || age > settle {
 				s.Errorf("%s covers %v at %v, want the last segment's time", who, covered, time.Now())
 			}
+		}
+	})
+}
+
+// slowView is a region whose next read round can be held up just before it returns.
+type slowView struct {
+	*member
+	hold chan chan struct{}
+}
+
+func (v slowView) View(ctx context.Context) (*fsm.State, error) {
+	st, err := v.member.View(ctx)
+	select {
+	case release := <-v.hold:
+		<-release
+	default:
+	}
+	return st, err
+}
+
+func TestStopDuringAFlushLeavesNoGap(t *testing.T) {
+	run(t, func(l *lab) {
+		a := l.add("a")
+		a.kill()
+		a.shipper = continuous.Open(continuous.Config{Dir: a.spool, Limit: a.limit, Name: a.name, Ship: a.ship, Log: slog.New(slog.DiscardHandler)})
+		options := fsm.Options{OnApply: a.shipper.Applied, Fatal: func(err error) { l.Error(err) }}
+		a.machine = testutil.Must(fsm.Resume(l.first(), options))(l)
+		view, release := slowView{a, make(chan chan struct{}, 1)}, make(chan struct{})
+		ctx, stop := context.WithCancel(l.Context())
+		a.shipper.Start(ctx, view, a.machine.State)
+		synctest.Wait()
+
+		view.hold <- release
+		var both sync.WaitGroup
+		both.Go(func() { _ = a.shipper.Flush(ctx) })
+		synctest.Wait()
+		l.change(1, 0)
+		stop()
+		both.Go(func() { _ = a.shipper.Close(l.Context()) })
+		synctest.Wait()
+		close(release)
+		both.Wait()
+		if got := a.shipper.Status(); got.Gaps > 0 || got.Unshipped > 0 {
+			l.Errorf("Status = %+v, want all shipped without a gap", got)
 		}
 	})
 }
