@@ -45,7 +45,7 @@ type File struct {
 	target.Object
 	// Path is the file's path or URL, for messages.
 	Path string
-	// Index is that of a snapshot's header, or the last one that a segment's name claims.
+	// Index is the last one that a segment's name claims, or else that of the header.
 	Index uint64
 	// Chain and Number are what a segment's name claims.
 	Chain  string
@@ -114,7 +114,7 @@ func (c *Catalog) group(files []*File, owners map[string]*backup.Header) {
 	clusters := map[[3]string]*Cluster{}
 	lowest := map[*Cluster]uint64{}
 	for _, f := range files {
-		if f.Header != nil && !f.IsSegment() {
+		if f.Header != nil && f.Chain == "" { // a snapshot, or a segment under another name
 			f.Index = f.Header.Index
 		}
 	}

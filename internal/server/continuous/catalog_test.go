@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
@@ -47,6 +48,10 @@ func TestCatalog(t *testing.T) {
 		}
 		if got := from.opened.Load(); got != 3 {
 			l.Errorf("ReadCatalog opens %d of %d segments, want both ends and the one after the damaged", got, len(all))
+		}
+		l.ok(os.Link(all[3], strings.TrimSuffix(all[3], ".segment")+" (1).segment"))
+		if first := catalogOf(l, l.target).Clusters[0].Segments[0]; first.Path != all[0] {
+			l.Errorf("the cluster begins with %s at index %d, want a copy to count by its header", first.Path, first.Index)
 		}
 		from.broken = true
 		if _, err := continuous.ReadCatalog(l.Context(), from); !errors.Is(err, continuous.ErrTarget) {

@@ -181,8 +181,18 @@ func SnapshotError(f *File, cause error) error {
 	if errors.Is(cause, ErrTarget) {
 		return cause
 	}
-	return fmt.Errorf("snapshot %s: %w. A restore begins with an older one if you add --skip %s", f.Path, cause, path.Base(f.Name))
+	return advised{fmt.Errorf("snapshot %s: %w", f.Path, cause), "A restore begins with an older one if you add --skip " + path.Base(f.Name)}
 }
+
+// advised is a fault with advice for a restore. A verification leaves the advice out: the region
+// still runs, and has nothing to give up.
+type advised struct {
+	fault  error
+	advice string
+}
+
+func (a advised) Error() string { return a.fault.Error() + ". " + a.advice }
+func (a advised) Unwrap() error { return a.fault }
 
 func before(millis int64, until time.Time) bool {
 	return until.IsZero() || time.UnixMilli(millis).Before(until)
@@ -198,7 +208,7 @@ func segmentError(location string, cause error) error {
 	if errors.Is(cause, ErrNoDomainKey) { // the segment may be good: to skip it would lose keys
 		return fmt.Errorf("segment %s: %w. If the recovery key was replaced, give both the old and the new one", location, cause)
 	}
-	return fmt.Errorf("segment %s: %w. A restore does without it if you add --skip %s", location, cause, path.Base(location))
+	return advised{fmt.Errorf("segment %s: %w", location, cause), "It counts as missing if you add --skip " + path.Base(location)}
 }
 
 // list returns the segments of the snapshot's cluster that do not end before the snapshot, in the

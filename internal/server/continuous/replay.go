@@ -192,7 +192,7 @@ func (r *replay) hole(f *File) error {
 	what = fmt.Sprintf("%s: no segment has the entries %d to %d, which come before %s", what, r.Latest.Index()+1, f.Header.Segment.After, f.Path)
 	limit := r.Covered.Add(time.Millisecond)
 	if r.until.IsZero() || !r.reached && r.until.After(limit) {
-		return fmt.Errorf("%s. Find it, restore a later snapshot, or give up all later changes with --until %s", what, stamp(limit))
+		return advised{errors.New(what), "Find it, restore a later snapshot, or give up all later changes with --until " + stamp(limit)}
 	}
 	r.note("%s. That segment and later ones were not read", what)
 	return nil

@@ -48,8 +48,8 @@ type Verifier struct {
 	era     uint32 // in which the times of status were taken
 	basis   string // with which the verified snapshot opens
 	reached uint64 // the index that a restore reaches
-	// damaged counts the segments that were damaged before their upload, examined those of them that
-	// a verification has seen.
+	// damaged counts the segments that were damaged before their upload or have lost their snapshot,
+	// examined those of them that a verification has seen.
 	damaged, examined int
 	// meanwhile are the segments that were read back during a verification; nil if none runs.
 	meanwhile []backup.Header
@@ -204,8 +204,12 @@ func (v *Verifier) readBack(ctx context.Context, path string) error {
 		return nil // a verification follows each snapshot
 	}
 	h, err := checkSegment(path)
+	gone := v.snapshotGone(ctx)
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	if gone {
+		v.damaged++
+	}
 	if errors.Is(err, backup.ErrFile) { // to upload it again would only hold up all later segments
 		v.damaged++
 		return nil
@@ -218,6 +222,20 @@ func (v *Verifier) readBack(ctx context.Context, path string) error {
 	}
 	v.extend(&h)
 	return nil
+}
+
+// snapshotGone reports whether the target has lost the verified snapshot, as one does that was
+// emptied. It would go on taking segments that nothing can be restored from.
+func (v *Verifier) snapshotGone(ctx context.Context) bool {
+	s := v.Status()
+	if s.State != operator.BackupVerified {
+		return false
+	}
+	body, err := v.cfg.Target.Get(ctx, s.Snapshot)
+	if err == nil {
+		_ = body.Close()
+	}
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // checkSegment returns the header of a segment in the spool, if the file's digest matches.

@@ -58,6 +58,9 @@ const (
 // fail records an error that came from reading the target.
 func (v *Verification) fail(err error) {
 	v.Err = err
+	if a, ok := errors.AsType[advised](err); ok {
+		v.Err = a.fault
+	}
 	switch {
 	case errors.Is(err, ErrTarget) && errors.Is(err, fs.ErrPermission):
 		v.cause = denied

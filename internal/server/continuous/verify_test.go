@@ -197,6 +197,15 @@ func TestNewRecoveryKeyEndsTheClaim(t *testing.T) {
 	})
 }
 
+func TestEmptiedTargetIsNoticedWithTheNextSegment(t *testing.T) {
+	runSite(t, true, func(s *site, k *keeper) {
+		s.ok(s.bucket.Delete(s.Context(), k.wants(operator.BackupVerified).Snapshot))
+		s.changes(1)
+		s.sleep(2 * time.Minute)
+		s.ok(s.has(s.bucket, k.wants(operator.BackupVerified).RestorableUpTo))
+	})
+}
+
 // The target returns such a segment just as it was uploaded.
 func TestSegmentDamagedInTheSpool(t *testing.T) {
 	runSite(t, true, func(s *site, k *keeper) {

@@ -232,6 +232,8 @@ func (r *Options) read(ctx context.Context, cfg *config.File, keys []*recovery.K
 		}
 	case r.DryRun && len(keys) > 0:
 		untried = openErr.Error()
+	case r.DryRun && errors.Is(openErr, soft.ErrLocked):
+		return nil, nil, errors.New("the running node has the embedded HSM open: give the dry run the recovery key (--recovery-key or --share)")
 	default:
 		return nil, nil, openErr
 	}
