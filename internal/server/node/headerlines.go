@@ -45,6 +45,7 @@ type linesConn struct {
 	patient *patientConn
 	lines   int
 	inBody  bool
+	refused bool
 }
 
 // NetConn returns the connection beneath, as that of tls.Conn does.
@@ -67,11 +68,22 @@ func (c *linesConn) Read(p []byte) (int, error) {
 		return c.Conn.Read(p)
 	}
 	if c.lines > maxHeaderLines {
-		return 0, errHeaderLines
+		return 0, c.refuse()
 	}
 	n, err := c.Conn.Read(p)
 	c.lines += bytes.Count(p[:n], []byte{'\n'})
 	return n, err
+}
+
+// refuse answers as net/http does for too many bytes. After an error of the network, net/http adds
+// no answer of its own.
+func (c *linesConn) refuse() error {
+	if !c.refused {
+		c.refused = true
+		_ = c.SetWriteDeadline(time.Now().Add(headerTimeout)) // a failure shows in the write
+		_, _ = io.WriteString(c.Conn, "HTTP/1.1 431 Request Header Fields Too Large\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+	}
+	return &net.OpError{Op: "read", Net: "tcp", Err: errHeaderLines}
 }
 
 // secureLinesConn does what net/http does only for a *tls.Conn.

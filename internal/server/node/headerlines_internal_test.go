@@ -62,6 +62,9 @@ func TestWhatStrangersSend(t *testing.T) {
 				t.Errorf("a header of %d lines gets %d (TLS: %t), want success only up to %d", lines, status, secure, maxHeaderLines)
 			}
 		}
+		if status := connect(map[bool]int{true: 1}[secure])(5000); status != http.StatusRequestHeaderFieldsTooLarge && status != 0 {
+			t.Errorf("a header of 5,000 lines gets %d, want 431 unless a reset overtakes it", status)
+		}
 		if secure && connect(60_000)(0) != 0 {
 			t.Error("a client whose certificate has 60,000 names gets an answer, want none")
 		}
