@@ -126,7 +126,7 @@ backup-drill: ## lose a region under load and restore it from Ceph and from Seaw
 	TRENT_CLIENTS=$(CURDIR)/bin/clients TRENT_DRILL_LOAD=$${TRENT_DRILL_LOAD:-90s} $(GO) test -count=1 -timeout 60m -run '^TestBackupServers$$/$(ONLY)' -v ./integration/cluster
 
 verify-drill: ## print the time and memory of a backup's verification and restore; TRENT_DRILL_KEYS sets the number of keys
-	TRENT_DRILL_KEYS=$${TRENT_DRILL_KEYS:-2000} $(GO) test -count=1 -timeout 60m -run '^TestVerificationCost$$' -v ./internal/cli/operatorcmd
+	TRENT_DRILL_KEYS=$${TRENT_DRILL_KEYS:-2000} $(GO) test -exec 'env GODEBUG=gcstoptheworld=1' -count=1 -timeout 60m -run '^TestVerificationCost$$' -v ./internal/cli/operatorcmd
 
 region-drill: ## lose, restore, forget and separate regions in any order, with the manual's commands; TRENT_WALK_SEEDS sets the number of walks, TRENT_WALK_FIRST the first seed
 	TRENT_WALK_SEEDS=$${TRENT_WALK_SEEDS:-20} $(GO) test -count=1 -timeout 60m -run '^TestProceduresInAnyOrder$$' -v ./integration/cluster

@@ -79,8 +79,9 @@ func liveHeap() int64 {
 	return int64(sample[0].Value.Uint64()) //nolint:gosec // far below 2^63
 }
 
-// cost runs work twice. The first run gives the time, and the second, beside one collection after
-// the other, the most that the live heap grows.
+// cost runs work twice. The first run gives the time, and the second the most that the live heap
+// grows. That needs GODEBUG=gcstoptheworld=1: a concurrent collection counts as live all garbage
+// that is made while it runs.
 func cost(t *testing.T, what string, work func()) {
 	began := time.Now()
 	work()
@@ -92,6 +93,7 @@ func cost(t *testing.T, what string, work func()) {
 	sampling.Go(func() {
 		for ctx.Err() == nil {
 			peak = max(peak, liveHeap()-before)
+			time.Sleep(50 * time.Millisecond) // the work goes on only between collections
 		}
 	})
 	work()
