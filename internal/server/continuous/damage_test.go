@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,7 +53,7 @@ type keeper struct {
 
 	mu      sync.Mutex
 	last    continuous.Saved // outlives a restart, as the file in the data directory does
-	saves   int
+	saves   atomic.Int32
 	results []*continuous.Verification
 	// listed is the bucket at the last listing, verified at the last that led to a result.
 	listed, verified evidence
@@ -136,7 +137,7 @@ func (k *keeper) save(ctx context.Context) (continuous.Saved, error) {
 	var file bytes.Buffer
 	err := k.SealBackup(ctx, &file, h, nil, func(w io.Writer) error { return fsm.WriteSnapshot(w, st) })
 	saved := continuous.Saved{Path: filepath.Join(k.snapshots, k.site.snapshotName(k.name)), Taken: time.Now(), Header: h}
-	k.saves++
+	k.saves.Add(1)
 	return saved, errors.Join(err, os.WriteFile(saved.Path, file.Bytes(), 0o600))
 }
 
@@ -219,6 +220,18 @@ func (k *keeper) record(_ context.Context, v *continuous.Verification) {
 	}
 }
 
+func (k *keeper) verifications() []*continuous.Verification {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.results
+}
+
+func (k *keeper) forgetResults() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.results = nil
+}
+
 // verify is the command.
 func (k *keeper) verify() error {
 	defer synctest.Wait()
@@ -267,6 +280,8 @@ func (s *site) has(from *bucket, upTo time.Time) error {
 	if err != nil {
 		return err
 	}
+	s.committing.Lock()
+	defer s.committing.Unlock()
 	reached := got.State.Index()
 	if want := s.states[reached]; want == nil || fsm.Hash(want) != fsm.Hash(got.State) {
 		return fmt.Errorf("it ends at index %d in a state that the region never had", reached)
@@ -417,18 +432,18 @@ func (s *site) recovers() {
 	}
 	stopped := s.Now().Truncate(time.Millisecond)
 	for _, k := range s.keepers {
-		k.results = nil
+		k.forgetResults()
 	}
 	for waiting := slices.Clone(s.keepers); len(waiting) > 0; {
 		s.sleep(time.Minute)
 		if time.Since(stopped) > 2*verifyEvery+time.Minute {
-			s.Fatalf("%s has verified %d times in two periods, want twice", waiting[0].name, len(waiting[0].results))
+			s.Fatalf("%s has verified %d times in two periods, want twice", waiting[0].name, len(waiting[0].verifications()))
 		}
 		waiting = slices.DeleteFunc(waiting, func(k *keeper) bool {
-			if len(k.results) < 2 {
+			if len(k.verifications()) < 2 {
 				return false
 			}
-			if err := k.results[1].Err; err != nil {
+			if err := k.verifications()[1].Err; err != nil {
 				s.Fatalf("the second verification of %s after the damage = %v, want it to pass", k.name, err)
 			}
 			got := k.wants(operator.BackupVerified)

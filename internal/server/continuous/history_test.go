@@ -113,7 +113,9 @@ func (h *history) commit(bodies ...fsm.Body) {
 	defer h.committing.Unlock()
 	for _, body := range bodies {
 		st := h.leader.State()
-		entry := &raft.Log{Index: st.Index() + 1 + h.random.Uint64N(2), Type: raft.LogCommand, AppendedAt: time.Now()}
+		// Raft keeps some indexes to itself. Nodes commit too, so this must not draw from h.random.
+		skipped := st.Index() * 0x9e3779b97f4a7c15 >> 63
+		entry := &raft.Log{Index: st.Index() + 1 + skipped, Type: raft.LogCommand, AppendedAt: time.Now()}
 		entry.Data = testutil.Must(fsm.Encode(fsm.Command{Attempt: 1, Time: h.Now().UnixMilli(), Era: st.Era(), Body: body}))(h)
 		if got, _ := h.leader.Apply(entry).(fsm.Result); got.Code != fsm.OK {
 			h.Fatalf("Apply(%T) = %+v, want OK", body, got)

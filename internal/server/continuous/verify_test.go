@@ -38,8 +38,8 @@ func TestReadBackMovesTheTimeOn(t *testing.T) {
 	runSite(t, true, func(s *site, k *keeper) {
 		s.changes(3)
 		got := k.wants(operator.BackupVerified)
-		if time.Since(got.RestorableUpTo) > settle || len(k.results) != 1 || k.saves != 1 {
-			s.Fatalf("Status = %+v after %d verifications and %d snapshots, want the present after one of each", got, len(k.results), k.saves)
+		if time.Since(got.RestorableUpTo) > settle || len(k.verifications()) != 1 || k.saves.Load() != 1 {
+			s.Fatalf("Status = %+v after %d verifications and %d snapshots, want the present after one of each", got, len(k.verifications()), k.saves.Load())
 		}
 		s.bucket.set(drops)
 		s.changes(3)
@@ -49,8 +49,8 @@ func TestReadBackMovesTheTimeOn(t *testing.T) {
 		s.bucket.set(works)
 		s.sleep(2 * settle)
 		s.ok(s.has(s.bucket, time.Now()))
-		if k.saves != 1 {
-			s.Errorf("%d snapshots, want the dropped segments shipped again instead", k.saves)
+		if k.saves.Load() != 1 {
+			s.Errorf("%d snapshots, want the dropped segments shipped again instead", k.saves.Load())
 		}
 	})
 }
@@ -110,8 +110,8 @@ func TestRestartNeedsNoSnapshot(t *testing.T) {
 		s.changes(2)
 		k.halt()
 		k.boot()
-		if got := k.wants(operator.BackupVerified); k.saves != 1 {
-			s.Errorf("Status = %+v after %d snapshots, want one", got, k.saves)
+		if got := k.wants(operator.BackupVerified); k.saves.Load() != 1 {
+			s.Errorf("Status = %+v after %d snapshots, want one", got, k.saves.Load())
 		}
 	})
 }
@@ -134,8 +134,8 @@ func TestBrokenTargetCausesNoStorm(t *testing.T) {
 				s.bucket.set(c)
 				s.sleep(hours * time.Hour)
 				k.wants(operator.BackupFailing)
-				if k.saves > most || c != full && s.bucket.puts > hours*15 {
-					s.Errorf("%d snapshots and %d uploads in %d hours, want at most %d and %d", k.saves, s.bucket.puts, hours, most, hours*15)
+				if int(k.saves.Load()) > most || c != full && s.bucket.puts > hours*15 {
+					s.Errorf("%d snapshots and %d uploads in %d hours, want at most %d and %d", k.saves.Load(), s.bucket.puts, hours, most, hours*15)
 				}
 			})
 		})
@@ -150,8 +150,8 @@ func TestOutageKeepsTheLastResult(t *testing.T) {
 		s.changes(1)
 		s.sleep(5 * verifyEvery)
 		got := k.wants(operator.BackupFailing)
-		if !got.RestorableUpTo.Equal(before.RestorableUpTo) || !got.VerifiedAt.Equal(before.VerifiedAt) || k.saves != 1 {
-			s.Errorf("Status = %+v after %d snapshots, want the times of %+v after one", got, k.saves, before)
+		if !got.RestorableUpTo.Equal(before.RestorableUpTo) || !got.VerifiedAt.Equal(before.VerifiedAt) || k.saves.Load() != 1 {
+			s.Errorf("Status = %+v after %d snapshots, want the times of %+v after one", got, k.saves.Load(), before)
 		}
 		s.bucket.set(works)
 		s.sleep(time.Minute + settle)
@@ -169,9 +169,9 @@ func TestOtherHistoryFails(t *testing.T) {
 		k.halt()
 		entry := s.log[kept]
 		entry.Data = testutil.Must(fsm.Encode(fsm.Command{Attempt: 1, Time: time.Now().UnixMilli(), Body: &fsm.OperatorEvent{Name: "Other"}}))(s)
-		k.results = nil
+		k.forgetResults()
 		k.boot()
-		if err := k.results[0].Err; err == nil || !strings.Contains(err.Error(), "do not lead to this node's state") {
+		if err := k.verifications()[0].Err; err == nil || !strings.Contains(err.Error(), "do not lead to this node's state") {
 			s.Errorf("Verify = %v, want a state that differs", err)
 		}
 	})
@@ -216,7 +216,7 @@ func TestSegmentDamagedInTheSpool(t *testing.T) {
 		s.ok(os.Truncate(path, testutil.Must(os.Stat(path))(s).Size()-1))
 		s.bucket.set(works)
 		s.changes(2)
-		if got := k.verifier.Status(); k.saves == 1 && got.RestorableUpTo.After(before) {
+		if got := k.verifier.Status(); k.saves.Load() == 1 && got.RestorableUpTo.After(before) {
 			s.Errorf("Status = %+v without a new snapshot, want no time after %v", got, before)
 		}
 		s.sleep(time.Minute)
@@ -308,8 +308,8 @@ func TestSnapshotFromTheFutureDelaysNone(t *testing.T) {
 		k.last.Taken = time.Now().AddDate(0, 0, 30)
 		k.boot()
 		s.sleep(snapshotEvery + time.Second)
-		if k.saves != 3 {
-			s.Errorf("%d snapshots, want one at each start and one after an hour", k.saves)
+		if k.saves.Load() != 3 {
+			s.Errorf("%d snapshots, want one at each start and one after an hour", k.saves.Load())
 		}
 	})
 }
