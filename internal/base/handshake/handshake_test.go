@@ -66,7 +66,7 @@ func TestLimits(t *testing.T) {
 			{&tls.Config{Certificates: own, MinVersion: tls.VersionTLS12}, "a", 1, nil},
 		} {
 			client := &tls.Config{ //nolint:gosec // the test's own server
-				InsecureSkipVerify: true, MaxVersion: version, ClientSessionCache: tls.NewLRUClientSessionCache(1),
+				InsecureSkipVerify: true, MaxVersion: version, ClientSessionCache: tls.NewLRUClientSessionCache(1), //nolint:gosec // the test's own server
 				ServerName: "server", Certificates: []tls.Certificate{memorytest.Certificate(t, c.name, c.times)},
 			}
 			s := NewServer(c.server)

@@ -25,7 +25,7 @@ func (f *failure) Error() string { return f.text }
 func (f *failure) Unwrap() error { return f.kind }
 
 // advice has the next step, by S3's error code.
-var advice = map[string]string{
+var advice = map[string]string{ //nolint:gosec // names of errors
 	"NoSuchBucket":                 "create the bucket, or correct the target and the endpoint",
 	"InvalidAccessKeyId":           "the server does not know the access key; check the credentials and the endpoint",
 	"SignatureDoesNotMatch":        "check the secret access key, and that no proxy changes the request",
