@@ -2,8 +2,6 @@ package region
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/rsa"
 	"fmt"
 	"slices"
 
@@ -130,7 +128,7 @@ func (s *Service) newPair(ctx context.Context, spec shape.DataKeyPairSpec) (*pkc
 		return nil, fault.UnsupportedKeySpec(spec)
 	}
 	if row.ModulusBytes > 0 {
-		key, err := rsa.GenerateKey(rand.Reader, 8*row.ModulusBytes)
+		key, err := generateRSA(8 * row.ModulusBytes)
 		if err != nil {
 			return nil, fault.Internal(err)
 		}
