@@ -82,7 +82,9 @@ func NewLimits(cfg LimitsConfig) *Limits {
 	if l.memoryShort == nil {
 		l.memoryShort = func() bool { return false }
 	}
-	l.seats.Worked = func(tenant string, took time.Duration) { l.worked.WithLabelValues(tenant).Add(took.Seconds()) }
+	l.seats.Worked = func(tenant string, took time.Duration) {
+		l.worked.WithLabelValues(label(tenant)).Add(took.Seconds())
+	}
 	if cfg.Sessions > 0 {
 		// A generation keeps its session for seconds, and SoftHSM2 a processor too.
 		l.generations = fair.NewSeats(min(processors, cfg.Sessions))

@@ -29,6 +29,7 @@ import (
 
 	"github.com/trentkms/trent/api/throttle"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/base/fair"
 	"github.com/trentkms/trent/internal/request/usage"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
@@ -110,10 +111,23 @@ func (r *Request) run() (err error) {
 	}
 	ctx := r.p.limits.onBehalf(r.ctx, strangers)
 	r.work = work.NewQueued(ctx, (*turns)(r))
-	if r.op, err = r.protocol.Decode(ctx, r); err != nil {
+	if err := r.decode(ctx); err != nil {
 		return err
 	}
 	return r.retry(ctx)
+}
+
+// decode finds the operation. A large body takes milliseconds, which anybody can ask for, so it
+// waits for a seat although its caller is not known yet.
+func (r *Request) decode(ctx context.Context) (err error) {
+	if c := r.ctx; r.local == nil && len(r.Body) > heavyBody {
+		if err := r.p.limits.wait(&c.lazyDeadline, c.seats, &c.seat, r.origin(), fair.Heavy); err != nil {
+			return err
+		}
+		defer c.unseat()
+	}
+	r.op, err = r.protocol.Decode(ctx, r)
+	return err
 }
 
 // catch turns a panic into InternalFailure; the operator gets the stack.

@@ -3,8 +3,10 @@ package pipeline
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"math"
 	"runtime"
+	"strings"
 	"time"
 
 	"github.com/trentkms/trent/internal/base/fair"
@@ -18,6 +20,20 @@ const (
 	// What it costs to read and refuse a request, and each byte of its body.
 	refusalCost, byteCost = 100 * time.Microsecond, 10 * time.Nanosecond
 )
+
+// origins is into how many tenants the networks of unknown callers are divided.
+const origins = 32
+
+// origin is the tenant that stands for the client's network while the caller is not known.
+func (r *Request) origin() string {
+	return fmt.Sprint(strangers, " ", maphash.String(r.p.waiting.seed, r.Client.network())%origins)
+}
+
+// label is a tenant in the metrics, where all origins count as strangers.
+func label(tenant string) string {
+	name, _, _ := strings.Cut(tenant, " ")
+	return name
+}
 
 // sit takes a seat for an admitted request, unless it has one.
 func (r *Request) sit() error {
@@ -67,10 +83,10 @@ func (r *Request) queueRefusal(tenant string, size int) {
 func (l *Limits) wait(ctx context.Context, q *fair.Seats, seat *fair.Seat, tenant string, kind fair.Kind) error {
 	waited, err := q.Take(ctx, seat, tenant, kind)
 	if waited > 0 {
-		l.delayed.WithLabelValues(tenant).Add(waited.Seconds())
+		l.delayed.WithLabelValues(label(tenant)).Add(waited.Seconds())
 	}
 	if err != nil {
-		l.refused.WithLabelValues("processor", tenant).Inc()
+		l.refused.WithLabelValues("processor", label(tenant)).Inc()
 		return fault.Unavailable(fmt.Errorf("waiting for a processor: %w", err))
 	}
 	return nil

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -22,6 +23,8 @@ import (
 type plain struct {
 	region.Cluster
 	account string
+	body    []byte
+	decode  func()
 	perform func(context.Context, *Request)
 	waits   func(what string)
 	state   *fsm.State
@@ -41,7 +44,7 @@ func (x *plain) View(context.Context) (*fsm.State, error) {
 func (x *plain) Append(context.Context, ...[]byte) error { x.wait("the audit log"); return nil }
 func (x *plain) Send(r *Request, _ []byte)               { x.wait("the client"); x.err = r.Outcome.Err }
 func (*plain) Now() time.Time                            { return time.Now() }
-func (*plain) Read(*Request) error                       { return nil }
+func (x *plain) Read(r *Request) error                   { r.Body = x.body; return nil }
 func (*plain) Authorize(*Request) error                  { return nil }
 func (*plain) Resolve(context.Context, *Request) error   { return nil }
 func (*plain) Describe(*Request, *audit.Record, any)     {}
@@ -49,7 +52,12 @@ func (*plain) Wipe(any)                                  {}
 func (*plain) Encode(_ *Request, buf []byte) []byte      { return buf }
 func (*plain) Translate(_ *Request, err error) Outcome   { return OutcomeOf(fault.From(err)) }
 
-func (x *plain) Decode(context.Context, *Request) (Operation, error) { return x, nil }
+func (x *plain) Decode(context.Context, *Request) (Operation, error) {
+	if x.decode != nil {
+		x.decode()
+	}
+	return x, nil
+}
 
 func (x *plain) Authenticate(context.Context, *Request) (*region.Caller, error) {
 	if x.account == "" {
@@ -194,6 +202,43 @@ func TestRefusalsTakeTurns(t *testing.T) {
 		p.Serve(t.Context(), Client{}, x)
 		if got := flood(); got != 5*refusalCost {
 			t.Errorf("five refusals beside an account take %v, want %v", got, 5*refusalCost)
+		}
+	})
+}
+
+// Large bodies are decoded in turns, and a network waits behind its own.
+func TestLargeBodiesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cost = 30 * time.Millisecond
+		p := (&plain{}).pipeline(t, LimitsConfig{Processors: 2})
+		serve := func(client Client) time.Duration {
+			start := time.Now()
+			x := &plain{account: "a", body: make([]byte, heavyBody+1), decode: func() { time.Sleep(cost) }}
+			p.Serve(t.Context(), client, x)
+			if x.err != nil {
+				t.Errorf("a large request from %s = %v, want success", client.Addr, x.err)
+			}
+			return time.Since(start)
+		}
+		origin := func(c Client) string { return (&Request{p: p, Client: c}).origin() }
+		loud := Client{Addr: "192.0.2.0:1"}
+		quiet := loud
+		for i := 1; origin(quiet) == origin(loud); i++ {
+			quiet.Addr = fmt.Sprintf("192.0.2.%d:1", i)
+		}
+
+		start := time.Now()
+		var flood sync.WaitGroup
+		for range 6 {
+			flood.Go(func() { serve(loud) })
+		}
+		synctest.Wait()
+		if got := serve(quiet); got != 2*cost {
+			t.Errorf("a large request beside a flood of them takes %v, want %v", got, 2*cost)
+		}
+		flood.Wait()
+		if got := time.Since(start); got != 4*cost {
+			t.Errorf("seven large bodies on two processors take %v, want %v", got, 4*cost)
 		}
 	})
 }
