@@ -46,7 +46,7 @@ func (o *Options) enrolVault(ctx context.Context, env *clientenv.Env, api *node.
 	}
 	defer c.HTTP.CloseIdleConnections()
 	c.HTTP.Transport.(*http.Transport).Proxy = nil
-	client := vaultenrol.Client{User: "vault-dev", Mounts: []string{"secret"}, Keys: []string{"*"}, Write: true}
+	client := vaultenrol.Client{User: "vault-dev", Mounts: []string{"secret"}, Keys: []string{"*", "*/*"}, Write: true}
 	token, err := client.Enrol(ctx, c)
 	if err != nil {
 		return fmt.Errorf("--vault: %w", err)

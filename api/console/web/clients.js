@@ -180,7 +180,7 @@ export async function vaultClient(user) {
     title: user ? 'Create a Vault token' : 'Enrol a Vault client', act: user ? 'Create' : 'Enrol',
     body: [user ? h('p', null, 'The token has the user’s permissions. Mounts and keys that you name replace those that it has in this region.') : nameField('mariadb'),
       field('KV mounts', h('input', { name: 'mounts', placeholder: 'db', spellcheck: 'false', autocomplete: 'off' }), 'Separated by commas. Missing ones are made.'),
-      field('Transit keys', h('input', { name: 'keys', placeholder: 'bucket-*', spellcheck: 'false', autocomplete: 'off' }), 'Separated by commas; * stands for any text.'),
+      field('Transit keys', h('input', { name: 'keys', placeholder: 'bucket-*', spellcheck: 'false', autocomplete: 'off' }), 'Separated by commas; * stands for any text. In another mount: sops/*'),
       tick('write', 'May also store and delete secrets, and create, rotate and delete keys'),
       field('Valid for (days)', h('input', { name: 'days', type: 'number', min: '1', max: '36600', placeholder: 'No expiry' }))],
     async submit(form) {

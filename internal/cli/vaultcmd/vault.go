@@ -87,7 +87,7 @@ func enrolCommand() *cobra.Command {
 		"token to a user who exists. Earlier tokens stay valid."
 	f := cmd.Flags()
 	f.StringArrayVar(&client.Mounts, "kv", nil, "a KV mount that the client may read, made if it is missing; can be repeated")
-	f.StringArrayVar(&client.Keys, "transit", nil, "a transit key that the client may use, with * for any text; can be repeated")
+	f.StringArrayVar(&client.Keys, "transit", nil, "a transit key that the client may use, as NAME or MOUNT/NAME, with * for any text; can be repeated")
 	f.BoolVar(&client.Write, "write", false, "also allow storing and deleting secrets, and creating, rotating and deleting keys")
 	f.IntVar(&client.Days, "days", 0, "days until the token expires; 0 for never")
 	f.StringVar(&address, "address", "", "URL of the vault listener, to be printed (default: that of the node which answers)")

@@ -48,6 +48,7 @@ const (
 var (
 	errAbsent  = errors.New("no such path in Vault")
 	errDiffers = errors.New("the keyring has the secret with other versions")
+	errSkipped = errors.New("the keyring has passed the version's number without it")
 )
 
 type members = map[string]any
@@ -174,10 +175,19 @@ func (c *Copy) secret(ctx context.Context, path string) error {
 	if have.Secret.EraseDate == "" {
 		current, _ = have.Secret.CurrentVersion.Int64() // 0 if there is no secret
 	}
+	complete := true
 	for _, number := range slices.Sorted(maps.Keys(m.Versions)) {
-		if err := c.version(ctx, path, &m, number, &current); err != nil {
+		switch err := c.version(ctx, path, &m, number, &current); {
+		case errors.Is(err, errSkipped):
+			c.say(path, fmt.Sprintf("version %d is left out: it was deleted when it was copied, or is deleted in the keyring, "+
+				"and a number is never used again. A copy into a new mount has it", number))
+			complete = false
+		case err != nil:
 			return err
 		}
+	}
+	if !complete {
+		c.Refused++
 	}
 	return nil
 }
@@ -188,44 +198,73 @@ func (c *Copy) version(ctx context.Context, path string, m *metadata, number int
 	err := c.get(ctx, c.Mount+"/data/"+path, "version="+strconv.FormatInt(number, 10), &read)
 	defer func() { clear(read.Data) }()
 	deleted := errors.Is(err, errAbsent)
-	if deleted {
-		c.say(path, fmt.Sprintf("version %d is deleted in Vault, and its value is left out", number))
-		if read.Data = []byte(placeholder); number != m.Current {
-			return nil
-		}
-	} else if err != nil {
+	if err != nil && !deleted {
 		return err
 	}
-	value := bytes.NewBuffer(make([]byte, 0, len(read.Data)))
-	_ = json.Compact(value, read.Data) // it was parsed; Trent refuses an empty one
-	defer clear(value.Bytes())
+	var value []byte
+	if !deleted {
+		compact := bytes.NewBuffer(make([]byte, 0, len(read.Data)))
+		_ = json.Compact(compact, read.Data) // it was parsed; Trent refuses an empty one
+		value = compact.Bytes()
+		defer clear(value)
+	}
 	ref := members{"KeyId": c.Keyring, "SecretId": path, "VersionNumber": number}
-	counter := &c.There
 	if number <= *current {
-		var got struct{ Value []byte }
-		err = c.To.KMS(ctx, "GetSecretValue", ref, &got)
-		defer clear(got.Value)
-		switch gone := awsclient.IsCode(err, "NotFoundException"); {
-		case gone && deleted:
+		return c.compare(ctx, path, number, ref, value, deleted)
+	}
+	if deleted {
+		c.sayDeleted(path, number)
+		if number != m.Current {
 			return nil
-		case gone, err == nil && subtle.ConstantTimeCompare(got.Value, value.Bytes()) != 1:
-			return fmt.Errorf("%w: version %d differs", errDiffers, number)
 		}
-	} else {
-		in, operation := maps.Clone(ref), "PutSecretValue"
-		in["Value"], in["CreationDate"] = value.Bytes(), m.Versions[number].Created.Unix()
-		if *current == 0 {
-			operation, in["Type"], in["Attributes"] = "CreateSecret", secrets.TypeKeyValue, m.attributes()
-		}
-		err = c.To.KMS(ctx, operation, in, nil)
-		*current, counter = number, &c.Copied
+		value = []byte(placeholder)
+	}
+	in, operation := maps.Clone(ref), "PutSecretValue"
+	in["Value"], in["CreationDate"] = value, m.Versions[number].Created.Unix()
+	if *current == 0 {
+		operation = "CreateSecret"
+		in["Type"], in["Attributes"] = secrets.TypeKeyValue, m.attributes()
+	}
+	if err := c.To.KMS(ctx, operation, in, nil); err != nil {
+		return err
+	}
+	*current = number
+	if deleted {
+		return c.To.KMS(ctx, "DestroySecret", ref, nil)
+	}
+	c.Copied++
+	return nil
+}
+
+// compare checks a version whose number the keyring has passed. Either side may have deleted or
+// undeleted it since; only another value shows that the two secrets have parted.
+func (c *Copy) compare(ctx context.Context, path string, number int64, ref members, value []byte, deleted bool) error {
+	var got struct{ Value []byte }
+	err := c.To.KMS(ctx, "GetSecretValue", ref, &got)
+	defer clear(got.Value)
+	gone := awsclient.IsCode(err, "NotFoundException")
+	if subtle.ConstantTimeCompare(got.Value, []byte(placeholder)) == 1 { // a copy has stopped halfway
+		gone, err = true, c.To.KMS(ctx, "DestroySecret", ref, nil)
+	} else if gone {
+		err = nil
 	}
 	switch {
 	case err != nil:
 		return err
+	case gone && deleted:
+		c.sayDeleted(path, number)
+	case gone:
+		return errSkipped
 	case deleted:
-		return c.To.KMS(ctx, "DestroySecret", ref, nil)
+		c.say(path, fmt.Sprintf("version %d is deleted in Vault, but can still be read in the keyring", number))
+	case subtle.ConstantTimeCompare(got.Value, value) != 1:
+		return fmt.Errorf("%w: version %d differs", errDiffers, number)
+	default:
+		c.There++
 	}
-	*counter++
 	return nil
+}
+
+func (c *Copy) sayDeleted(path string, number int64) {
+	c.say(path, fmt.Sprintf("version %d is deleted in Vault, and its value is left out", number))
 }

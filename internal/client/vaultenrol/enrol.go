@@ -20,7 +20,8 @@ const PolicyName = enrolment.PolicyName
 type Client struct {
 	// User is the name of the user, or of the role.
 	User string
-	// Mounts are those of KV. Keys are names of transit keys, in which * stands for any text.
+	// Mounts are those of KV. Keys are names of transit keys, in which * stands for any text. Those
+	// of another mount than transit are MOUNT/NAME.
 	Mounts, Keys []string
 	// Write also allows changing secrets, and creating, rotating and deleting keys.
 	Write bool

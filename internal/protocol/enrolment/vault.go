@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/protocol/vault"
@@ -24,7 +23,8 @@ var enrolledTag = region.IAMTag{Key: "trent:enrolled", Value: Vault}
 // adds a token.
 type VaultInput struct {
 	Name string `wire:"Name,required" len:"1..64" pattern:"[\\w+=,.@-]+"`
-	// Mounts are those of KV. Keys are names of transit keys, in which * stands for any text.
+	// Mounts are those of KV. Keys are names of transit keys, in which * stands for any text. Those
+	// of another mount than transit are MOUNT/NAME, and */* is all of those.
 	Mounts []string `wire:"Mounts" size:"0..64" len:"0..256"`
 	Keys   []string `wire:"Keys" size:"0..64" len:"0..256"`
 	// Write also allows changing secrets, and creating, rotating and deleting keys.
@@ -63,10 +63,8 @@ func (in *VaultInput) Check() error {
 			return invalid("%q cannot be the name of a KV mount", mount)
 		}
 	}
-	for _, name := range in.Keys {
-		if alias := vault.KeyAlias(strings.ReplaceAll(name, "*", "x")); alias == "" || strings.HasPrefix(alias, KMIPAliases) {
-			return invalid("%q cannot be the name of a transit key", name)
-		}
+	if err := in.checkKeys(); err != nil {
+		return err
 	}
 	switch account, name := vault.SplitLoginMount(cmp.Or(in.LoginMount, defaultMount)); {
 	case in.Days < 0 || in.Days > 36600:
@@ -153,6 +151,9 @@ func (r *request) allowVault(ctx context.Context, in *VaultInput, out *VaultOutp
 	client, err := r.find(ctx, in.kind(), in.Name)
 	err = cmp.Or(err, in.owns(r.service.State(), client))
 	if err != nil {
+		return err
+	}
+	if err := in.checkMounts(r.service.State(), r.account); err != nil {
 		return err
 	}
 	keyrings := make([]string, len(in.Mounts))

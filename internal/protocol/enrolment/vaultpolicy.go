@@ -124,18 +124,27 @@ func (in *VaultInput) statements(here place, keyrings []string) (all []members) 
 	}
 	var aliases []string
 	for _, name := range in.Keys {
-		aliases = append(aliases, "alias/"+strings.ReplaceAll(name, ".", "/"))
+		aliases = append(aliases, aliasPattern(name))
+	}
+	excluded := keyringAliases
+	if in.needsMountGuard() {
+		excluded = append(slices.Clone(excluded), otherMounts)
 	}
 	if aliases != nil {
 		keys := allow(keyActions, here.arn("key/*"))
 		keys["Condition"] = members{
 			"ForAnyValue:StringLike":     members{"kms:ResourceAliases": aliases},
-			"ForAllValues:StringNotLike": members{"kms:ResourceAliases": keyringAliases},
+			"ForAllValues:StringNotLike": members{"kms:ResourceAliases": excluded},
 		}
 		all = append(all, keys)
 	}
 	if aliases != nil && in.Write {
 		all = append(all, allow(nameKeys, here.arns(aliases)...))
+	}
+	if in.Write && in.needsMountGuard() {
+		guard := allow(nameKeys, here.arn(otherMounts))
+		guard["Effect"] = "Deny"
+		all = append(all, guard)
 	}
 	if len(keyrings) > 0 {
 		all = append(all, allow(secretActions, keyrings...))

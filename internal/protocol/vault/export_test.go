@@ -2,8 +2,10 @@ package vault
 
 // Routes returns the rows of all tables, each as its table and its key.
 func Routes() []string {
-	all := []string{"mount", "login"}
-	for table, routes := range map[string]map[string]route{"transit": transitRoutes, "key": keyRoutes, "kv": kvRoutes, "token": tokenRoutes} {
+	all := []string{"login"}
+	for table, routes := range map[string]map[string]route{
+		"transit": transitRoutes, "key": keyRoutes, "kv": kvRoutes, "token": tokenRoutes, "mount": mountRoutes,
+	} {
 		for key := range routes {
 			all = append(all, table+" "+key)
 		}

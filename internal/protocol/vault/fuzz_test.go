@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
-	"strings"
 	"testing"
 )
 
@@ -14,14 +13,16 @@ func FuzzRequest(f *testing.F) {
 	f.Add("transit/datakey/plaintext/a.b", `{"bits":"256","context":"YQ==","versions":[1,"2"],"derived":"true"}`)
 	f.Add("secret/data/a/b", `{"ciphertext":"vault:v1:VFJWAQABYWI="}`)
 	f.Add("auth/111122223333-jwt/login", `{"role":"a","jwt":"a.b.c","increment":"2d"}`)
+	f.Add("a.b/c-d/encrypt/e.-.f", `{}`)
 	f.Add("sys/mounts/a/tune", `[`)
 	f.Fuzz(func(t *testing.T, path, body string) {
 		r := routeOf(&http.Request{Method: http.MethodPut, URL: &url.URL{Path: Prefix + path}})
 		if r.prepare == nil || r.event == "" {
 			t.Errorf("the path %q has no route", path)
 		}
-		if alias := KeyAlias(r.name); alias != "" && strings.ReplaceAll(strings.TrimPrefix(alias, "alias/"), "/", ".") != r.name {
-			t.Errorf("the name %q has the alias %q, which stands for another", r.name, alias)
+		alias := KeyAlias(r.mount, r.name)
+		if mount, name := keyOfAlias(alias); alias != "" && (mount != r.mount || name != r.name) {
+			t.Errorf("%q in %q has the alias %q, which stands for %q in %q", r.name, r.mount, alias, name, mount)
 		}
 		var copies [][]byte
 		p, err := parseParams([]byte(body), &copies)

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
-	"github.com/trentkms/trent/internal/base/answer"
 	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
@@ -117,22 +116,6 @@ func rotationPeriod(k *fsm.Key) int {
 		return r.PeriodDays * 24 * 60 * 60
 	}
 	return 0
-}
-
-func listKeys(x *exchange) (plan, error) {
-	c := &x.r.Call
-	c.Targets = append(c.Targets, region.Target{Permission: "ListAliases", ARN: "*"})
-	return plan{do: func(context.Context, any) (any, error) {
-		var names []string
-		for a := range c.State.Aliases(c.Caller.Account, "") {
-			name := strings.ReplaceAll(strings.TrimPrefix(a.Name, "alias/"), "/", ".")
-			if !c.Work.Spend(16) || KeyAlias(name) == a.Name && !answer.Add(c.Work, &names, name) {
-				return nil, fault.New(fault.LimitExceededException, "The account has too many keys for one list. KMS's ListAliases has pages.")
-			}
-		}
-		slices.Sort(names)
-		return listOf(names)
-	}}, nil
 }
 
 // refuseSettings gives the reasons for what no key can be set to.

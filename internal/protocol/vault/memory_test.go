@@ -42,7 +42,9 @@ func largest(c *client) map[string]string {
 	}
 	versions := `{"versions":[` + strings.Join(numbers, ",") + `]}`
 	return map[string]string{
-		"mount": "GET sys/mounts/secret", "login": `POST auth/approle/login {"role_id":"a","secret_id":"b"}`,
+		"mount read": "GET sys/mounts/secret", "mount write": `POST sys/mounts/sops {"type":"transit"}`, "mount list": "GET sys/mounts",
+		"kv patch data": "PATCH secret/data/large " + secret, "kv patch metadata": `PATCH secret/metadata/large {"custom_metadata":{"a":"b"}}`,
+		"login": `POST auth/approle/login {"role_id":"a","secret_id":"b"}`,
 
 		"transit list keys": "LIST transit/keys", "transit write random": "POST transit/random/1024",
 		"transit write datakey": `POST transit/datakey/plaintext/k {"bits":512}`,
@@ -162,7 +164,7 @@ func TestMemory(t *testing.T) {
 		}
 		method, path := words[0], words[1]
 		for kind, body := range bodies {
-			if method == http.MethodPost { // the others read no parameter from their bodies
+			if method == http.MethodPost || method == http.MethodPatch { // the others read no parameter from their bodies
 				memorytest.CheckStranger(t, route+" with "+kind, len(body), send("hvs.unknown", method, path, body))
 				memorytest.Check(t, route+" with "+kind, send(c.token, method, path, body))
 			}

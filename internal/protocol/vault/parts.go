@@ -13,6 +13,7 @@ import (
 // part sends a part of the request through the pipeline as a request of its own, and returns its data. So
 // an item of a batch, or a step in making a key, is decided, counted and recorded like any other.
 func (x *exchange) part(ctx context.Context, r route, values map[string]json.RawMessage) (json.RawMessage, error) {
+	r.mount = x.route.mount
 	p := &exchange{srv: x.srv, token: x.token, route: r}
 	p.params = params{values: values, wipe: &p.secrets}
 	x.srv.API.Pipeline().Serve(ctx, x.r.Client, p)

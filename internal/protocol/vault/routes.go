@@ -27,6 +27,8 @@ func verbOf(r *http.Request) string {
 		return "write"
 	case http.MethodDelete:
 		return "delete"
+	case http.MethodPatch:
+		return "patch"
 	}
 	return "other"
 }
@@ -37,14 +39,16 @@ func routeOf(r *http.Request) route {
 	path, ok := strings.CutPrefix(r.URL.Path, Prefix)
 	mount, rest, _ := strings.Cut(path, "/")
 	var found route
+	transit, below := cutTransitMount(path)
 	switch verb := verbOf(r); {
 	case !ok:
 	case mount == "auth":
 		found = authRoute(verb, rest)
 	case mount == "sys":
 		found = mountRoute(verb, rest)
-	case mount == TransitMount:
-		found = transitRoute(verb, rest)
+	case transit != "":
+		found = transitRoute(verb, below)
+		found.mount = transit
 	default:
 		kind, name, _ := strings.Cut(rest, "/")
 		found = kvRoutes[verb+" "+kind]
@@ -63,7 +67,7 @@ func Events() map[effect.Event]effect.Set {
 		{Source: loginSource, Name: loginEvent}:    loginEffects,
 		{Source: loginSource, Name: jwtLoginEvent}: loginEffects,
 	}
-	for _, routes := range []map[string]route{transitRoutes, keyRoutes, kvRoutes, tokenRoutes, {"": mountQuery}} {
+	for _, routes := range []map[string]route{transitRoutes, keyRoutes, kvRoutes, tokenRoutes, mountRoutes} {
 		for _, r := range routes {
 			e := effect.Event{Source: audit.EventSourceKMS, Name: r.event}
 			if other, shared := all[e]; shared && other != r.effects {
@@ -86,27 +90,4 @@ func unsupported(x *exchange) (plan, error) {
 	x.r.OmitRecord()
 	return plan{}, fault.Wrap(fault.UnsupportedOperationException, errUnsupported, // the path may hold a token
 		"unsupported operation: Trent serves transit, KV version 2, logins by AppRole, Kubernetes and JWT, and the paths of one's own token")
-}
-
-// namePattern is Vault's for the names of keys. It has no slash, and aliases have no dot.
-var namePattern = regexp.MustCompile(`^\w([\w.-]{0,198}\w)?$`)
-
-// TransitMount is where transit is served. Every other mount is one of KV.
-const TransitMount = "transit"
-
-// KeyAlias returns the alias of a transit key, "" if no key can have the name. Keyrings are
-// no transit keys, so that a client of transit cannot make or delete one.
-func KeyAlias(name string) string {
-	if !namePattern.MatchString(name) || strings.HasPrefix(name, "aws.") || strings.HasPrefix(name, "kv.") {
-		return ""
-	}
-	return "alias/" + strings.ReplaceAll(name, ".", "/")
-}
-
-// KeyringAlias returns the alias of a KV mount's keyring, "" if no KV mount can have the name.
-func KeyringAlias(mount string) string {
-	if mount == TransitMount || mount == "sys" || mount == "auth" || !namePattern.MatchString(mount) {
-		return ""
-	}
-	return "alias/kv/" + strings.ReplaceAll(mount, ".", "/")
 }

@@ -47,8 +47,17 @@ func (x *exchange) lifetime() (issued, expires, limit int64) {
 	return token.CreatedAt, token.ExpiresAt, token.ExpiresAt
 }
 
-// ttl is in seconds. It is never 0, which stands for no expiry.
-func (x *exchange) ttl(expires int64) int64 { return max((expires-x.r.Call.Millis())/1000, 1) }
+// period is the TTL of a token without a date, in seconds. Such a token looks like a periodic one
+// that was just renewed. In Vault only a root token has no TTL: Agent takes any other for expired.
+const period = 32 * 24 * 60 * 60
+
+// ttl is in seconds, and never 0.
+func (x *exchange) ttl(expires int64) int64 {
+	if expires == 0 {
+		return period
+	}
+	return max((expires-x.r.Call.Millis())/1000, 1)
+}
 
 func (x *exchange) answerAuth(token, id string, expires int64) {
 	x.beside = object{"auth": object{
@@ -72,11 +81,14 @@ func lookupSelf(x *exchange) (plan, error) {
 			"id": x.token, "accessor": caller.AccessKeyID, "display_name": caller.Standing.Identity.Name, "entity_id": caller.PrincipalID,
 			"meta": object{"arn": caller.ARN}, "policies": []string{"default"}, "type": "service", "orphan": true,
 			"path": "auth/token/create", "num_uses": 0, "creation_time": issued / 1000, "issue_time": timeOf(issued),
-			"ttl": 0, "renewable": expires != 0, "expire_time": nil, "creation_ttl": 0, "explicit_max_ttl": 0,
+			"ttl": x.ttl(expires), "renewable": true, "expire_time": nil, "creation_ttl": period, "explicit_max_ttl": 0,
 		}
-		if expires != 0 {
+		if expires == 0 {
+			data["period"] = period
+		} else {
 			longest := (limit - issued) / 1000
-			data["ttl"], data["expire_time"], data["creation_ttl"], data["explicit_max_ttl"] = x.ttl(expires), timeOf(expires), longest, longest
+			data["expire_time"] = timeOf(expires)
+			data["creation_ttl"], data["explicit_max_ttl"] = longest, longest
 			if x.login != nil {
 				data["creation_ttl"] = min(longest, int64(loginTTL/time.Second))
 			}
@@ -93,7 +105,8 @@ func renewSelf(x *exchange) (plan, error) {
 		c := &x.r.Call
 		_, expires, limit := x.lifetime()
 		if expires == 0 {
-			return nil, invalid("lease is not renewable")
+			x.answerAuth(x.token, c.Caller.AccessKeyID, expires)
+			return nil, nil
 		}
 		if increment == 0 {
 			increment = loginTTL

@@ -64,9 +64,9 @@ func batched(prepare func(*exchange) (plan, error)) func(*exchange) (plan, error
 
 // find returns the alias of the path's key, and the key if there is one.
 func (x *exchange) find() (alias string, k *fsm.Key, err error) {
-	if alias = KeyAlias(x.route.name); alias == "" {
-		return "", nil, invalid("the name of a key has up to 200 letters, digits, underscores, and inner dots and dashes, " +
-			"and begins neither with aws. nor with kv.")
+	alias, err = x.keyAlias()
+	if err != nil {
+		return "", nil, err
 	}
 	c := &x.r.Call
 	if a := c.State.Alias(c.Caller.Account, alias); a != nil {

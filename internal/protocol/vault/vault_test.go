@@ -92,6 +92,9 @@ func (c *client) send(request string, headers ...string) (int, string) {
 	if c.token != "" {
 		r.Header.Set("X-Vault-Token", c.token)
 	}
+	if r.Method == http.MethodPatch {
+		r.Header.Set("Content-Type", "application/merge-patch+json")
+	}
 	for pair := range slices.Chunk(headers, 2) {
 		r.Header.Add(pair[0], pair[1])
 	}
