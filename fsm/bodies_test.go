@@ -68,6 +68,7 @@ func goldenCommands() []Command {
 		&DeleteAlias{"111122223333", "alias/a", "key-1"},
 		&SetRotation{ref, Rotation{true, 365, 1013}},
 		&RotateKey{ref, []byte{0xa1}, material, "AUTOMATIC", 1014},
+		&RotateTransitKey{ref, []byte{0xa1}, material},
 		&ImportMaterial{ref, pending, true},
 		&DeleteMaterial{ref, []byte{0xa1}},
 		&ExpireMaterial{ref, []byte{0xa1}, 1003},

@@ -96,8 +96,11 @@ func (c *RotateKey) check() error {
 	return errors.Join(c.Key.check(), checkMaterialID(c.From), checkMaterialID(c.Material.ID))
 }
 
-// applyRotateKey performs each rotation once: From names the material that must still be current.
-func applyRotateKey(t *tx, c *RotateKey) outcome {
+func applyRotateKey(t *tx, c *RotateKey) outcome { return t.rotate(c, true) }
+
+// rotate performs each rotation once: From names the material that must still be current. One that
+// is not counted touches neither the quota nor the schedule.
+func (t *tx) rotate(c *RotateKey, counted bool) outcome {
 	k, out := t.enabled(&c.Key)
 	if !out.ok() {
 		return out
@@ -111,8 +114,10 @@ func applyRotateKey(t *tx, c *RotateKey) outcome {
 	if k.spreading() >= 0 {
 		return stale("a rotation is on its way to the other regions")
 	}
-	if out := t.schedule(k, c); !out.ok() {
-		return out
+	if counted {
+		if out := t.schedule(k, c); !out.ok() {
+			return out
+		}
 	}
 	k.Materials = slices.Clone(k.Materials)
 	next, out := t.nextMaterial(k, c)

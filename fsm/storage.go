@@ -133,6 +133,8 @@ func claimOf(body Body) claim {
 		return (*PutSecrets)(c).claim()
 	case *CreateKey: // an AWS managed key is made by its first use
 		return limitedIf(c.Key.Manager == managedByCustomer, exempt)
+	case *RotateTransitKey:
+		return withinLimits
 	case *RotateKey:
 		return limitedIf(c.Type == RotationOnDemand, exempt)
 	case *ImportMaterial:

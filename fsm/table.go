@@ -124,6 +124,7 @@ func commandRows() []commandRow {
 		command(applyDeleteAlias),
 		command(applySetRotation),
 		command(applyRotateKey),
+		command(applyRotateTransitKey, since(LevelTransit)),
 		command(applyImportMaterial),
 		command(applyDeleteMaterial),
 		command(applyExpireMaterial, forgotten),

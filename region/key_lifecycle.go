@@ -11,6 +11,9 @@ import (
 // KeyInput is the request of operations that take a key id or key ARN and nothing else.
 type KeyInput struct {
 	KeyID string `wire:"KeyId,required" is:"KeyIdType"`
+
+	// transit: see OfTransit.
+	transit bool `wire:"-"`
 }
 
 // Resolve implements Input.

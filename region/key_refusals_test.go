@@ -80,7 +80,7 @@ func TestRefusalsOfKeyOperations(t *testing.T) {
 		fault.NotFoundException: {
 			resolve(&CreateAliasInput{TargetKeyID: gone}), resolve(&UntagResourceInput{KeyID: gone}), resolve(&DecryptInput{CiphertextBlob: blob, EncryptionAlgorithm: symmetric, KeyID: some(gone)}),
 			resolve(&ReEncryptInput{SourceKeyID: some(k.ID), DestinationKeyID: gone}), only(s.ListAliases(ctx, c, &ListAliasesInput{KeyID: some(s.names.Key("444455556666", gone))})),
-			only(s.CreateKeyAgain(ctx, repeat, nil)), only(s.CreateGrantAgain(ctx, repeat, &CreateGrantInput{KeyID: gone})), only(s.KeyOutputAgain(ctx, c, &KeyInput{gone})),
+			only(s.CreateKeyAgain(ctx, repeat, nil)), only(s.CreateGrantAgain(ctx, repeat, &CreateGrantInput{KeyID: gone})), only(s.KeyOutputAgain(ctx, c, &KeyInput{KeyID: gone})),
 			only(s.ImportKeyMaterialAgain(ctx, c, &ImportKeyMaterialInput{KeyID: gone})), only(s.DeleteImportedKeyMaterialAgain(ctx, c, &DeleteImportedKeyMaterialInput{KeyID: gone})),
 			only(s.ScheduleKeyDeletionAgain(ctx, c, &ScheduleKeyDeletionInput{KeyID: gone})), only(s.ReplicateKeyAgain(ctx, c, &ReplicateKeyInput{KeyID: gone})),
 		},

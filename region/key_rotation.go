@@ -78,12 +78,24 @@ func (s *Service) GetKeyRotationStatus(_ context.Context, c *Call, _ *KeyInput) 
 	return out, nil
 }
 
+// OfTransit marks a rotation by Vault's API, for which AWS's quota is not meant. It counts only in a
+// region below fsm.LevelTransit.
+func (in *KeyInput) OfTransit() *KeyInput {
+	in.transit = true
+	return in
+}
+
 // RotateKeyOnDemand makes new material current at once: generated material or, for imported keys, the material pending rotation. The switch
 // is one change, so no node encrypts with material that another lacks.
-func (s *Service) RotateKeyOnDemand(ctx context.Context, c *Call, _ *KeyInput) (*KeyOutput, error) {
+func (s *Service) RotateKeyOnDemand(ctx context.Context, c *Call, in *KeyInput) (*KeyOutput, error) {
 	k := c.Key()
-	if int(k.OnDemandRotations) >= c.State.Quotas().OnDemandRotations {
+	counted := !in.transit || c.State.FeatureLevel() < fsm.LevelTransit
+	if counted && int(k.OnDemandRotations) >= c.State.Quotas().OnDemandRotations {
 		return nil, fault.RotationLimit(c.Targets[0].ARN)
+	}
+	if len(k.Materials) >= fsm.MaxMaterials && k.Origin != string(shape.OriginExternal) {
+		return nil, fault.New(fault.LimitExceededException,
+			"%s has %d versions, which is all that a key can have. Create another key.", c.Targets[0].ARN, fsm.MaxMaterials)
 	}
 	if k.Spreading() != nil {
 		return nil, fault.New(fault.ConflictException, "A rotation of %s is in progress.", c.Targets[0].ARN)
@@ -101,7 +113,11 @@ func (s *Service) RotateKeyOnDemand(ctx context.Context, c *Call, _ *KeyInput) (
 	out := &KeyOutput{KeyID: c.Targets[0].ARN}
 	body := &fsm.RotateKey{Key: keyRef(k), From: current(k).ID, Material: *next, Type: string(shape.RotationOnDemand)}
 	c.Also = append(c.Also, s.rotateEvent(k, body, c.Now))
-	if _, err := s.Propose(ctx, c, body, out); err != nil {
+	var command fsm.Body = body
+	if !counted {
+		command = &fsm.RotateTransitKey{Key: body.Key, From: body.From, Material: body.Material}
+	}
+	if _, err := s.Propose(ctx, c, command, out); err != nil {
 		return nil, err
 	}
 	s.changed(k)
