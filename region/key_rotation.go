@@ -78,8 +78,8 @@ func (s *Service) GetKeyRotationStatus(_ context.Context, c *Call, _ *KeyInput) 
 	return out, nil
 }
 
-// OfTransit marks a rotation by Vault's API, for which AWS's quota is not meant. It counts only in a
-// region below fsm.LevelTransit.
+// OfTransit marks a rotation by Vault's API, for which AWS's quota is not meant. It counts only in
+// a region below fsm.LevelTransit.
 func (in *KeyInput) OfTransit() *KeyInput {
 	in.transit = true
 	return in

@@ -77,7 +77,7 @@ func TestAgainstVault(t *testing.T) {
 	t.Parallel()
 	theirs := realVault(t)
 	ours := newLab(t).admin()
-	for _, line := range script(t) {
+	for _, line := range script(t, "requests.txt") {
 		line, differs := strings.CutPrefix(line, "! ")
 		request, _, _ := strings.Cut(line, " => ")
 		status, answer := ours.want(line)

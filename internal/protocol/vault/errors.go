@@ -21,6 +21,17 @@ func invalid(format string, args ...any) error {
 	return fault.New(fault.ValidationException, format, args...)
 }
 
+// errMalformed is the cause of a 400 that Vault gives too.
+var errMalformed = errors.New("the request is malformed")
+
+func malformed(format string, args ...any) error {
+	return fault.Wrap(fault.ValidationException, errMalformed, format, args...)
+}
+
+func exists(format string, args ...any) error {
+	return fault.New(fault.AlreadyExistsException, format, args...)
+}
+
 func absent(what string) error {
 	return fault.Wrap(fault.NotFoundException, errAbsent, "%s", what)
 }
@@ -45,6 +56,8 @@ func outcomeOf(err error) pipeline.Outcome {
 		o.Status = http.StatusMethodNotAllowed
 	case f.Code == fault.AccessDeniedException, f.Code == fault.UnrecognizedClientException:
 		o.Status = http.StatusForbidden
+	case f.Code == fault.DisabledException, f.Code == fault.KMSInvalidStateException, f.Code == fault.LimitExceededException:
+		o.Status = http.StatusForbidden // the request is good, and no other would do better
 	case f.Code == fault.ThrottlingException:
 		o.Status = http.StatusTooManyRequests
 	case f.Code == fault.DependencyTimeoutException, f.Code == fault.KeyUnavailableException:
@@ -55,12 +68,28 @@ func outcomeOf(err error) pipeline.Outcome {
 	return o
 }
 
+// notStored is outcomeOf for the write of a secret. OpenStack's Castellan takes every status but
+// 403 and some of 5xx for success, so only what Vault refuses too may have another.
+func notStored(err error) pipeline.Outcome {
+	o := outcomeOf(err)
+	switch {
+	case o.Status == http.StatusTooManyRequests:
+		o.Status = http.StatusServiceUnavailable
+	case o.Status < http.StatusInternalServerError && !errors.Is(err, errMalformed):
+		o.Status = http.StatusForbidden
+	}
+	return o
+}
+
 // errorsOf words a failure. Clients look for "permission denied", and for an empty list in a 404.
+// Agent logs in again if it reads "invalid token".
 func errorsOf(o *pipeline.Outcome) []string {
 	text := cmp.Or(o.Message, o.Code)
 	switch {
 	case o.Status == http.StatusNotFound:
 		return []string{}
+	case o.Status == http.StatusForbidden && errors.Is(o.Err, fault.UnrecognizedClientException):
+		text = "permission denied: invalid token: " + text
 	case o.Status == http.StatusForbidden:
 		text = "permission denied: " + text
 	case errors.Is(o.Err, fault.InvalidCiphertextException), errors.Is(o.Err, fault.IncorrectKeyException):

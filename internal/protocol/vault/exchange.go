@@ -48,6 +48,7 @@ type exchange struct {
 	beside  object
 	status  int      // of an answer with data, if it is not 200
 	secrets [][]byte // to be wiped
+	ignored []string // parameters, for a warning
 
 	answer  []byte // of a part
 	outcome pipeline.Outcome
@@ -67,6 +68,12 @@ type route struct {
 	login bool
 	// otherLogin says that it does so by a method that Trent lacks.
 	otherLogin bool
+	// missing is how Vault says that the key does not exist, if not in its usual words.
+	missing string
+	// strict says that one bad item of a batch makes the status 400, verifies that each has "valid".
+	strict, verifies bool
+	// stores says that the request writes a secret: see notStored.
+	stores bool
 }
 
 // plan says how a request is performed.
@@ -174,6 +181,9 @@ func (x *exchange) Resolve(ctx context.Context, r *pipeline.Request) (err error)
 	if err := x.params.err(); err != nil {
 		return err
 	}
+	if !x.plan.parts { // else each part says what it ignores
+		x.ignore(x.params.unread())
+	}
 	// Vault's clients do not mark a retry, so each request is a change of its own.
 	_, _ = rand.Read(c.CommandID[:]) // never fails
 	c.Attempt = 1
@@ -181,6 +191,13 @@ func (x *exchange) Resolve(ctx context.Context, r *pipeline.Request) (err error)
 		return x.plan.kms.Resolve(ctx, r)
 	}
 	return nil
+}
+
+// ignore notes parameters for the answer's warning.
+func (x *exchange) ignore(names []string) {
+	for _, name := range names {
+		x.ignored = withName(x.ignored, name)
+	}
 }
 
 // readParams parses the body, which is left until the caller is known.
@@ -267,7 +284,12 @@ func (x *exchange) keep(b []byte) []byte {
 }
 
 // Translate implements pipeline.Protocol.
-func (x *exchange) Translate(_ *pipeline.Request, err error) pipeline.Outcome { return outcomeOf(err) }
+func (x *exchange) Translate(_ *pipeline.Request, err error) pipeline.Outcome {
+	if x.route.stores {
+		return notStored(err)
+	}
+	return outcomeOf(err)
+}
 
 // Encode implements pipeline.Protocol.
 func (x *exchange) Encode(r *pipeline.Request, buf []byte) []byte {
@@ -286,7 +308,8 @@ func (x *exchange) Encode(r *pipeline.Request, buf []byte) []byte {
 	default:
 		return appendJSON(buf, object{"errors": errorsOf(o)})
 	}
-	buf, fits := answer.Grow(r, buf, envelopeBytes+answer.Size(x.data)) // append would not wipe what it outgrows
+	size := envelopeBytes + answer.Size(x.data) + answer.Size(x.ignored)
+	buf, fits := answer.Grow(r, buf, size) // append would not wipe what it outgrows
 	if !fits {
 		return buf
 	}
@@ -299,6 +322,10 @@ func (x *exchange) Encode(r *pipeline.Request, buf []byte) []byte {
 	}
 	for name, value := range x.beside {
 		envelope[name] = value
+	}
+	if len(x.ignored) > 0 {
+		warnings, _ := envelope["warnings"].([]string)
+		envelope["warnings"] = append(warnings, "Endpoint ignored these unrecognized parameters: ["+strings.Join(x.ignored, " ")+"]")
 	}
 	return append(appendJSON(buf, envelope), '\n')
 }

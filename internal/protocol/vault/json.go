@@ -128,7 +128,7 @@ type params struct {
 func parseParams(text []byte, wipe *[][]byte) (params, error) {
 	p := params{wipe: wipe}
 	if err := values.CheckJSON(text); err != nil {
-		return p, invalid("the request has more than %d values", values.Max)
+		return p, malformed("the request has more than %d values", values.Max)
 	}
 	var err error
 	if len(bytes.TrimSpace(text)) > 0 {
@@ -138,7 +138,7 @@ func parseParams(text []byte, wipe *[][]byte) (params, error) {
 		*wipe = append(*wipe, v)
 	}
 	if err != nil { // its text may quote a secret
-		return params{wipe: wipe}, invalid("failed to parse JSON input: a JSON object is expected")
+		return params{wipe: wipe}, malformed("failed to parse JSON input: a JSON object is expected")
 	}
 	return p, nil
 }
@@ -154,21 +154,32 @@ func empty(v json.RawMessage) bool {
 
 func (p *params) fail(err error) { p.bad = cmp.Or(p.bad, err) }
 
-// err returns the first mistake, or refuses a parameter that nobody has read.
-func (p *params) err() error {
-	if p.bad != nil {
-		return p.bad
-	}
-	var unread []string
+// err returns the first mistake.
+func (p *params) err() error { return p.bad }
+
+// unremarkable are parameters that libraries repeat or send unasked, so that no warning names them.
+var unremarkable = []string{"name", "path", "partial_failure_response_code"}
+
+// unread returns the names of the parameters that ask for something and that nobody has read. As in
+// Vault they are ignored, so a route must read or refuse every one that asks for a protection.
+func (p *params) unread() (names []string) {
 	for name, v := range p.values {
-		if !slices.Contains(p.read, name) && !empty(v) {
-			unread = append(unread, name)
+		if !empty(v) && !slices.Contains(p.read, name) && !slices.Contains(unremarkable, name) {
+			names = withName(names, name)
 		}
 	}
-	if len(unread) > 0 {
-		return invalid("the parameter %.64q is not supported here", slices.Min(unread))
+	return names
+}
+
+// withName adds a name to a sorted list for a warning, which keeps only the first few.
+func withName(names []string, name string) []string {
+	const most, longest = 8, 64
+	name = name[:min(len(name), longest)]
+	i, found := slices.BinarySearch(names, name)
+	if found || i == most {
+		return names
 	}
-	return nil
+	return slices.Insert(names[:min(len(names), most-1)], i, name)
 }
 
 // raw returns a value as it came, nil if it is absent or null.
@@ -189,11 +200,15 @@ func (p *params) refuse(name, reason string) {
 
 func (p *params) decode(name, kind string, to any) {
 	if v := p.raw(name); v != nil && json.Unmarshal(v, to) != nil {
-		p.fail(invalid("%s is not %s", name, kind))
+		p.fail(malformed("%s is not %s", name, kind))
 	}
 }
 
+// text takes a string, or a number as it is written.
 func (p *params) text(name string) (s string) {
+	if v := p.values[name]; len(v) > 0 && (v[0] == '-' || '0' <= v[0] && v[0] <= '9') {
+		return string(p.raw(name))
+	}
 	p.decode(name, "a string", &s)
 	return s
 }
@@ -206,7 +221,7 @@ func (p *params) bytes(name string) (b []byte) {
 	} else { // encoding/json takes ten times as long, and a plaintext can have megabytes
 		var err error
 		if b, err = base64.StdEncoding.AppendDecode(make([]byte, 0, len(v)/4*3), v[1:len(v)-1]); err != nil {
-			p.fail(invalid("%s is not base64", name))
+			p.fail(malformed("%s is not base64", name))
 		}
 	}
 	*p.wipe = append(*p.wipe, b)
@@ -217,7 +232,7 @@ func (p *params) flag(name string) bool {
 	v := p.raw(name)
 	yes, err := strconv.ParseBool(string(bytes.Trim(v, `"`)))
 	if err != nil && !empty(v) {
-		p.fail(invalid("%s is neither true nor false", name))
+		p.fail(malformed("%s is neither true nor false", name))
 	}
 	return yes
 }
@@ -233,7 +248,7 @@ func (p *params) number(name string) (n int64, given bool) {
 func (p *params) natural(name, text string) int64 {
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || n < 0 {
-		p.fail(invalid("%s is not a whole number from 0 on", name))
+		p.fail(malformed("%s is not a whole number from 0 on", name))
 	}
 	return n
 }
@@ -249,9 +264,23 @@ func (p *params) duration(name string) time.Duration {
 		d, err = time.ParseDuration(text + "s")
 	}
 	if err != nil || d < 0 {
-		p.fail(invalid("%s is no duration", name))
+		p.fail(malformed("%s is no duration", name))
 	}
 	return d
+}
+
+// like reads a value of the type of zero. A duration becomes seconds.
+func (p *params) like(name string, zero any) any {
+	switch zero.(type) {
+	case bool:
+		return p.flag(name)
+	case string:
+		return p.text(name)
+	case time.Duration:
+		return int64(p.duration(name) / time.Second)
+	}
+	n, _ := p.number(name)
+	return n
 }
 
 // numbers takes a list of numbers or strings, or one string with commas. It returns each once, in order.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/pem"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -20,9 +19,9 @@ import (
 var keyRoutes = map[string]route{
 	"read ":        {event: "DescribeKey", effects: effect.ReadsMetadata, prepare: readKey},
 	"write ":       {event: "CreateKey", effects: effect.AddsMaterial, prepare: createKey},
-	"delete ":      {event: "ScheduleKeyDeletion", effects: effect.Destroys, prepare: deleteKey},
-	"write rotate": {event: "RotateKeyOnDemand", effects: effect.AddsMaterial, prepare: rotateKey},
-	"write config": {event: "TagResource", effects: effect.ChangesRights, prepare: configureKey},
+	"delete ":      {event: "ScheduleKeyDeletion", effects: effect.Destroys, prepare: deleteKey, missing: "could not delete key; not found"},
+	"write rotate": {event: "RotateKeyOnDemand", effects: effect.AddsMaterial, prepare: rotateKey, missing: "key not found"},
+	"write config": {event: "TagResource", effects: effect.ChangesRights, prepare: configureKey, missing: "no existing key named so could be found"},
 }
 
 // keyType is a type of transit key in the terms of KMS. name is what a version's public key is called.
@@ -34,9 +33,11 @@ type keyType struct {
 
 var symmetric = keyType{spec: shape.KeySpecSymmetricDefault, usage: shape.KeyUsageEncryptDecrypt}
 
-// keyTypes has every symmetric type as AES-256-GCM: no client can tell, since keys never leave.
+const defaultType = "aes256-gcm96"
+
+// keyTypes has every symmetric type as AES-256-GCM. A tag keeps the name that the key was given.
 var keyTypes = map[string]keyType{
-	"": symmetric, "aes256-gcm96": symmetric, "aes128-gcm96": symmetric, "chacha20-poly1305": symmetric,
+	defaultType: symmetric, "aes128-gcm96": symmetric, "chacha20-poly1305": symmetric,
 	"hmac":       {shape.KeySpecHMAC256, shape.KeyUsageGenerateVerifyMac, ""},
 	"ecdsa-p256": {shape.KeySpecP256, shape.KeyUsageSignVerify, "P-256"},
 	"ecdsa-p384": {shape.KeySpecP384, shape.KeyUsageSignVerify, "P-384"},
@@ -50,7 +51,10 @@ var keyTypes = map[string]keyType{
 // typeOf names the type of a key. One that transit lacks keeps its spec.
 func typeOf(k *fsm.Key) string {
 	if k.Spec == string(shape.KeySpecSymmetricDefault) {
-		return "aes256-gcm96"
+		if given := tagOf(k, typeSetting); keyTypes[given] == symmetric {
+			return given
+		}
+		return defaultType
 	}
 	for name, t := range keyTypes {
 		if string(t.spec) == k.Spec {
@@ -58,20 +62,6 @@ func typeOf(k *fsm.Key) string {
 		}
 	}
 	return strings.ToLower(k.Spec)
-}
-
-// The tags that hold a key's settings.
-const (
-	deletionTag = "vault:deletion_allowed"
-	derivedTag  = "vault:derived"
-)
-
-func tagged(k *fsm.Key, tag string) bool {
-	return slices.Contains(k.Tags, fsm.Tag{Key: tag, Value: "true"})
-}
-
-func tag(keyID, name string) *region.TagResourceInput {
-	return &region.TagResourceInput{KeyID: keyID, Tags: []region.Tag{{TagKey: name, TagValue: "true"}}}
 }
 
 func readKey(x *exchange) (plan, error) {
@@ -100,79 +90,87 @@ func showKey(name string, k *fsm.Key) object {
 		}
 		versions[strconv.Itoa(i+1)] = version
 	}
-	encrypts := kind == "aes256-gcm96"
-	return object{
-		"name": name, "type": kind, "keys": versions, "latest_version": latest(k),
-		"min_available_version": 0, "min_decryption_version": 1, "min_encryption_version": 0, "auto_rotate_period": rotationPeriod(k),
-		"derived": tagged(k, derivedTag), "deletion_allowed": tagged(k, deletionTag), "exportable": false, "allow_plaintext_backup": false,
+	encrypts := keyTypes[kind] == symmetric
+	shown := object{
+		"name": name, "keys": versions, "latest_version": latest(k), "min_available_version": 0,
 		"imported_key": k.Origin == string(shape.OriginExternal), "supports_signing": k.Usage == string(shape.KeyUsageSignVerify),
 		"supports_encryption": encrypts, "supports_decryption": encrypts, "supports_derivation": encrypts,
 	}
-}
-
-// rotationPeriod is in seconds, 0 without automatic rotation.
-func rotationPeriod(k *fsm.Key) int {
-	if r := k.Rotation; r != nil && r.Enabled {
-		return r.PeriodDays * 24 * 60 * 60
+	for _, s := range settings {
+		if value := s.read(k); value != nil {
+			shown[s.name] = value
+		}
 	}
-	return 0
+	return shown
 }
 
-// refuseSettings gives the reasons for what no key can be set to.
-func (x *exchange) refuseSettings() {
-	x.params.refuse("exportable", neverLeaves)
-	x.params.refuse("allow_plaintext_backup", neverLeaves)
-	x.params.refuse("auto_rotate_period", "use KMS's EnableKeyRotation")
+// noContent is the answer to a change of a key. It is 204, since Ceph's RGW takes a body for a
+// failure, unless there is a warning: a misspelt setting must not go unnoticed.
+func (x *exchange) noContent(any) (any, error) {
+	if len(x.ignored) > 0 {
+		x.beside = object{}
+	}
+	return nil, nil
 }
 
-// createKey and configureKey answer 204, since Ceph's RGW takes a body for a failure.
 func createKey(x *exchange) (plan, error) {
 	alias, k, err := x.find()
 	if err != nil {
 		return plan{}, err
 	}
-	x.refuseSettings()
-	name, derived := x.params.text("type"), x.params.flag("derived")
-	kind, known := keyTypes[name]
-	switch size, _ := x.params.number("key_size"); {
-	case !known:
-		return plan{}, invalid("unknown key type %.64q", name)
-	case size != 0 && (size != 32 || name != "hmac"):
-		return plan{}, invalid("key_size is 32, and only for the type hmac")
-	case derived && kind != symmetric:
-		return plan{}, invalid("only encryption keys can be derived")
-	case k != nil:
-		p := x.kms("DescribeKey", &region.DescribeKeyInput{KeyID: alias}, nil)
-		if derived && !tagged(k, derivedTag) { // or else it would encrypt without a context
-			p.check = fault.New(fault.AlreadyExistsException, "the key exists and is not derived: the tag %s=true makes it so", derivedTag)
-		}
-		if name != "" && k.Spec != string(kind.spec) {
-			p.check = fault.New(fault.AlreadyExistsException, "the key exists with the type %s", typeOf(k))
-		}
-		return p, nil
+	chosen := x.choices(creating)
+	kind, err := chosen.keyType()
+	if err != nil {
+		return plan{}, err
 	}
-	return x.makeKey(alias, kind, derived), nil
+	if k == nil {
+		return x.makeKey(alias, kind, chosen), nil
+	}
+	if kind == symmetric && k.Spec == string(kind.spec) && tagOf(k, typeSetting) == "" {
+		delete(chosen, typeSetting) // 0.3.0 did not keep which of the symmetric types it was given
+	}
+	p := x.kms("DescribeKey", &region.DescribeKeyInput{KeyID: alias}, x.noContent)
+	p.check = checkSettings(k, chosen)
+	return p, nil
+}
+
+// keyType returns the type of the key that the choices make.
+func (c choices) keyType() (keyType, error) {
+	name, _ := c[typeSetting].(string)
+	kind, known := keyTypes[cmp.Or(name, defaultType)]
+	switch {
+	case !known:
+		return kind, invalid("unknown key type %.64q", name)
+	case c[derivedSetting] == true && kind != symmetric:
+		return kind, invalid("derived is not supported for this type: only encryption keys can be derived")
+	}
+	return kind, nil
 }
 
 // makeKey plans a key and its alias as one change. If another request is faster, the pipeline decides again.
-func (x *exchange) makeKey(alias string, kind keyType, derived bool) plan {
+func (x *exchange) makeKey(alias string, kind keyType, chosen choices) plan {
 	in := &region.CreateKeyInput{
 		Description: "Transit key " + x.route.name, Origin: shape.OriginAWSKMS, KeySpec: shape.Some(kind.spec), KeyUsage: shape.Some(kind.usage),
 	}
-	var settings []region.Tag
-	if derived {
-		settings = tag("", derivedTag).Tags
+	if kind == symmetric {
+		chosen[typeSetting] = cmp.Or(chosen[typeSetting], any(defaultType))
+	} else {
+		delete(chosen, typeSetting) // the spec tells it
 	}
-	return x.kms("CreateKey", in.WithAlias(alias, settings...), nil)
+	p := x.kms("CreateKey", in.WithAlias(alias, chosen.tags()...), x.noContent)
+	p.check = checkSettings(chosen.appliedTo(fsm.Key{Spec: string(kind.spec)}), chosen)
+	return p
 }
 
 // ensureKey is the part of an encryption that makes its key.
-func ensureKey(x *exchange) (plan, error) {
-	alias, k, err := x.find()
-	if err != nil || k != nil {
-		return plan{parts: true}, err
+func ensureKey(chosen choices) func(*exchange) (plan, error) {
+	return func(x *exchange) (plan, error) {
+		alias, k, err := x.find()
+		if err != nil || k != nil {
+			return plan{parts: true}, err
+		}
+		return x.makeKey(alias, symmetric, chosen), nil
 	}
-	return x.makeKey(alias, symmetric, false), nil
 }
 
 func rotateKey(x *exchange) (plan, error) {
@@ -180,10 +178,11 @@ func rotateKey(x *exchange) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	p := x.kms("RotateKeyOnDemand", &region.KeyInput{KeyID: k.ID}, nil)
-	if quota := x.r.Call.State.Quotas().OnDemandRotations; int(k.OnDemandRotations) >= quota {
-		p.check = fault.New(fault.LimitExceededException, "the key has had its %d rotations; an operator raises that with: "+
-			"trent operator quotas set 'On-demand rotations per KMS key' NUMBER", quota)
+	in := &region.KeyInput{KeyID: k.ID}
+	p := x.kms("RotateKeyOnDemand", in.OfTransit(), x.noContent)
+	if st := x.r.Call.State; st.FeatureLevel() < fsm.LevelTransit && int(k.OnDemandRotations) >= st.Quotas().OnDemandRotations {
+		p.check = fault.New(fault.LimitExceededException,
+			"the key has had its %d rotations: more need all nodes to run 0.4.0 or later", k.OnDemandRotations)
 	}
 	if k.Spec != string(shape.KeySpecSymmetricDefault) {
 		p.check = invalid("only encryption keys rotate: a key pair or HMAC key has one version, so create another key")
@@ -191,27 +190,38 @@ func rotateKey(x *exchange) (plan, error) {
 	return p, nil
 }
 
+// configureKey changes all settings in one operation. A default only replaces a tag.
 func configureKey(x *exchange) (plan, error) {
 	alias, k, err := x.key()
 	if err != nil {
 		return plan{}, err
 	}
-	x.refuseSettings()
-	oldest, _ := x.params.number("min_encryption_version") // only the latest version encrypts anyway
-	if n, _ := x.params.number("min_decryption_version"); n > 1 {
-		return plan{}, invalid("min_decryption_version is not supported: KMS's Decrypt would still open older versions")
+	chosen := x.choices(configuring)
+	var tags []region.Tag
+	var defaults []string
+	for _, t := range chosen.tags() {
+		isDefault := empty([]byte(t.TagValue))
+		if isDefault {
+			defaults = append(defaults, t.TagKey)
+		}
+		if !isDefault || tagOf(k, strings.TrimPrefix(t.TagKey, tagPrefix)) != "" {
+			tags = append(tags, t)
+		}
 	}
-	switch allow := x.params.flag("deletion_allowed"); {
-	case oldest > latest(k):
-		p := x.kms("DescribeKey", &region.DescribeKeyInput{KeyID: alias}, nil)
-		p.check = invalid("min_encryption_version is above the latest version, %d", latest(k))
-		return p, nil
-	case x.params.raw("deletion_allowed") == nil:
-		return x.kms("DescribeKey", &region.DescribeKeyInput{KeyID: alias}, nil), nil
-	case allow:
-		return x.kms("TagResource", tag(k.ID, deletionTag), nil), nil
+	var p plan
+	switch {
+	case len(defaults) < len(chosen.tags()):
+		p = x.kms("TagResource", &region.TagResourceInput{KeyID: k.ID, Tags: tags}, x.noContent)
+	case len(defaults) > 0:
+		p = x.kms("UntagResource", &region.UntagResourceInput{KeyID: k.ID, TagKeys: defaults}, x.noContent)
+	default:
+		p = x.kms("DescribeKey", &region.DescribeKeyInput{KeyID: alias}, x.noContent)
 	}
-	return x.kms("UntagResource", &region.UntagResourceInput{KeyID: k.ID, TagKeys: []string{deletionTag}}, nil), nil
+	p.check = checkSettings(chosen.appliedTo(*k), chosen)
+	if oldest, _ := chosen[encryptionSetting].(int64); oldest > latest(k) {
+		p.check = invalid("cannot set min encryption version of %d: it is above the latest version, %d", oldest, latest(k))
+	}
+	return p, nil
 }
 
 // deleteKey schedules the deletion and then frees the name. A repetition finishes what was left half done.
@@ -254,11 +264,5 @@ func checkDeletion(st *fsm.State, k *fsm.Key) error {
 	if n, has := region.SecretCount(st, k).Get(); has {
 		return invalid("the key is a keyring, and deleting it would erase its secrets (%d): use KMS's ScheduleKeyDeletion", n)
 	}
-	switch {
-	case tagged(k, deletionTag):
-		return nil
-	case k.Ending():
-		return invalid("deletion is not allowed for this key; KMS has scheduled it, and KMS's DeleteAlias frees the name")
-	}
-	return invalid("deletion is not allowed for this key")
+	return checkUse(k, use{deletes: true})
 }

@@ -23,7 +23,7 @@ import (
 var kvRoutes = map[string]route{
 	"read config":     {event: "DescribeMount", effects: effect.ReadsMetadata, prepare: readConfig},
 	"read data":       {event: "GetSecretValue", effects: effect.UsesKey | effect.ReleasesPlaintext, prepare: readData},
-	"write data":      {event: "PutSecretValue", effects: effect.UsesKey | effect.AddsMaterial, prepare: writeData},
+	"write data":      {event: "PutSecretValue", effects: effect.UsesKey | effect.AddsMaterial, prepare: writeData, stores: true},
 	"patch data":      {event: "PutSecretValue", effects: effect.UsesKey | effect.AddsMaterial, prepare: patchData},
 	"delete data":     {event: "DestroySecret", effects: effect.Destroys, prepare: markVersions(secrets.DestroySecret, softDelete, true)},
 	"write delete":    {event: "DestroySecret", effects: effect.Destroys, prepare: markVersions(secrets.DestroySecret, softDelete, false)},
@@ -178,7 +178,7 @@ type newData struct {
 func (x *exchange) newData() (d newData, err error) {
 	d.data = x.params.raw("data")
 	if !isObject(d.data) {
-		return d, invalid("no data provided")
+		return d, malformed("no data provided")
 	}
 	options, err := parseParams(x.params.raw("options"), &x.secrets)
 	if err != nil {
@@ -192,9 +192,9 @@ func (x *exchange) newData() (d newData, err error) {
 func (d *newData) check(s *fsm.Secret) error {
 	switch {
 	case d.checked && d.cas != s.Current:
-		return invalid("check-and-set parameter did not match the current version")
+		return malformed("check-and-set parameter did not match the current version")
 	case !d.checked && secrets.CASRequired(s):
-		return invalid("check-and-set parameter required for this call")
+		return malformed("check-and-set parameter required for this call")
 	}
 	return nil
 }

@@ -68,7 +68,8 @@ func (x *exchange) decodeLogin() error {
 		return err
 	}
 	role, secret := "role_id", "secret_id"
-	if x.given.jwt = x.params.values[role] == nil && x.params.values[secret] == nil; x.given.jwt {
+	x.given.jwt = empty(x.params.values[role]) && empty(x.params.values[secret])
+	if x.given.jwt {
 		role, secret = "role", "jwt"
 		x.route.event = jwtLoginEvent
 	}

@@ -160,16 +160,15 @@ func TestJWT(t *testing.T) {
 	_, tenantMount := l.role(testutil.Must(awsclient.At(l.URL, l.File.Region, clitest.Credentials(id, secret, ""), ""))(t))
 	nobody, good := l.client(""), jwt(t)
 	for request, want := range map[string]string{
-		"kubernetes/login " + withJWT("api", jwt(t, "sub", subject+"2")):                    "403 Not authorized",
-		"kubernetes/login " + withJWT("none", good):                                         "403 Not authorized",
-		"kubernetes/login " + withJWT("vault/api", good):                                    "400 invalid role name",
-		"kubernetes/login " + withJWT("api", jwt(t, "aud", "other")):                        "400 audience",
-		"kubernetes/login " + withJWT("api", jwt(t, "iat", 1, "nbf", 1, "exp", 2)):          "400 expired",
-		"kubernetes/login " + withJWT("api", good[:len(good)-8]+"AAAAAAAA"):                 "400 could not be validated",
-		"kubernetes/login " + withJWT("api", jwt(t, "iss", "https://other.example")):        "400 not that of the token's issuer",
-		"jwt/login " + withJWT("api", good):                                                 "400 vault:mount=jwt",
-		"999999999999-kubernetes/login " + withJWT("api", good):                             "400 No OpenIDConnect provider",
-		"kubernetes/login " + strings.Replace(withJWT("api", good), "{", `{"ttl":"9h",`, 1): "400 not supported",
+		"kubernetes/login " + withJWT("api", jwt(t, "sub", subject+"2")):             "403 Not authorized",
+		"kubernetes/login " + withJWT("none", good):                                  "403 Not authorized",
+		"kubernetes/login " + withJWT("vault/api", good):                             "400 invalid role name",
+		"kubernetes/login " + withJWT("api", jwt(t, "aud", "other")):                 "400 audience",
+		"kubernetes/login " + withJWT("api", jwt(t, "iat", 1, "nbf", 1, "exp", 2)):   "400 expired",
+		"kubernetes/login " + withJWT("api", good[:len(good)-8]+"AAAAAAAA"):          "400 could not be validated",
+		"kubernetes/login " + withJWT("api", jwt(t, "iss", "https://other.example")): "400 not that of the token's issuer",
+		"jwt/login " + withJWT("api", good):                                          "400 vault:mount=jwt",
+		"999999999999-kubernetes/login " + withJWT("api", good):                      "400 No OpenIDConnect provider",
 	} {
 		nobody.want("POST auth/" + request + " => " + want)
 	}

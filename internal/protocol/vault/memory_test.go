@@ -116,6 +116,9 @@ func denseBodies(t *testing.T) map[string]string {
 	for _, read := range inputtest.Load(t, ".").Reads(inputtest.Reader{Type: "params", Handler: "plan, error"}) {
 		names[regexp.MustCompile(`\S+$`).FindString(read)] = true
 	}
+	for name := range vault.Settings() {
+		names[name] = true
+	}
 	delete(names, "batch_input")
 	if !names["custom_metadata"] {
 		t.Fatalf("the routes read %v, want custom_metadata among them", names)

@@ -4,7 +4,8 @@
 //
 // The package guarantees:
 //   - 404 says only that a secret, version or key does not exist: no refusal or outage does;
-//   - a parameter that is not supported is refused unless it is empty;
+//   - a parameter that asks for a protection is enforced or refused, and others are ignored;
+//   - a key reads with every setting that was accepted for it;
 //   - whatever is done to a key is an operation of KMS, with that operation's permission and record.
 package vault
 

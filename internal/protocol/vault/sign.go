@@ -28,6 +28,7 @@ func (x *exchange) message(k *fsm.Key) (shape.Secret, shape.MessageType, shape.S
 	p := &x.params
 	input, prehashed, padding := p.bytes("input"), p.flag("prehashed"), cmp.Or(p.text("signature_algorithm"), "pss")
 	h, name := x.hash()
+	p.refuse("signature_context", "only pure Ed25519 signatures are")
 	if form := p.text("marshaling_algorithm"); form != "" && form != "asn1" {
 		p.fail(invalid("marshaling_algorithm is only asn1"))
 	}
@@ -76,6 +77,7 @@ func verify(x *exchange) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
+	x.params.refuse("cmac", "there are no CMAC keys")
 	if text := x.params.text("hmac"); text != "" {
 		return verifyMAC(x, alias, k, text)
 	}

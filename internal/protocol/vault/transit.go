@@ -18,11 +18,11 @@ var transitRoutes = map[string]route{
 	"list keys":     {event: "ListAliases", effects: effect.ReadsMetadata, prepare: listKeys},
 	"write random":  {event: "GenerateRandom", effects: effect.UsesKey, prepare: random},
 	"write datakey": {event: "GenerateDataKey", effects: effect.UsesKey | effect.ReleasesPlaintext, prepare: dataKey},
-	"write sign":    {event: "Sign", effects: effect.UsesKey, prepare: batched(sign)},
-	"write verify":  {event: "Verify", effects: effect.UsesKey, prepare: batched(verify)},
+	"write sign":    {event: "Sign", effects: effect.UsesKey, prepare: batched(sign), missing: "signing key not found"},
+	"write verify":  {event: "Verify", effects: effect.UsesKey, prepare: batched(verify), verifies: true, missing: "signature verification key not found"},
 	"write hmac":    {event: "GenerateMac", effects: effect.UsesKey, prepare: batched(generateMAC)},
-	"write encrypt": {event: "Encrypt", effects: effect.UsesKey, prepare: upsert},
-	"write decrypt": {event: "Decrypt", effects: effect.UsesKey | effect.ReleasesPlaintext, prepare: batched(decrypt)},
+	"write encrypt": {event: "Encrypt", effects: effect.UsesKey, prepare: upsert, strict: true},
+	"write decrypt": {event: "Decrypt", effects: effect.UsesKey | effect.ReleasesPlaintext, prepare: batched(decrypt), strict: true},
 	"write rewrap":  {event: "ReEncrypt", effects: effect.UsesKey, prepare: batched(rewrap)},
 }
 
@@ -50,18 +50,6 @@ func transitRoute(verb, path string) route {
 
 const neverLeaves = "a key never leaves the HSM"
 
-// batched lets an operation take batch_input.
-func batched(prepare func(*exchange) (plan, error)) func(*exchange) (plan, error) {
-	return func(x *exchange) (plan, error) {
-		if x.params.raw("batch_input") == nil {
-			return prepare(x)
-		}
-		item := x.route
-		item.prepare = prepare
-		return x.batch(item)
-	}
-}
-
 // find returns the alias of the path's key, and the key if there is one.
 func (x *exchange) find() (alias string, k *fsm.Key, err error) {
 	alias, err = x.keyAlias()
@@ -78,7 +66,7 @@ func (x *exchange) find() (alias string, k *fsm.Key, err error) {
 // key is find for a key that has to exist.
 func (x *exchange) key() (alias string, k *fsm.Key, err error) {
 	if alias, k, err = x.find(); err == nil && k == nil {
-		err = fault.New(fault.NotFoundException, "encryption key not found")
+		err = fault.New(fault.NotFoundException, "%s", cmp.Or(x.route.missing, "encryption key not found"))
 	}
 	return alias, k, err
 }
@@ -91,16 +79,17 @@ func (x *exchange) checkVersion(k *fsm.Key) error {
 	if n, _ := x.params.number("key_version"); n != 0 && n != latest(k) {
 		return invalid("key_version is %d, but only the latest version, %d, can be chosen", n, latest(k))
 	}
-	return nil
+	return checkUse(k, use{version: latest(k)})
 }
 
 // checkSealing refuses to make a ciphertext with an old version, or without the context of a derived key.
 func (x *exchange) checkSealing(k *fsm.Key, b binding) error {
-	err := x.checkVersion(k)
-	if len(b.context) == 0 && tagged(k, derivedTag) {
-		return invalid("missing 'context' for key derivation; the key was created as derived")
-	}
-	return err
+	x.refuseNonce()
+	return cmp.Or(x.checkVersion(k), checkUse(k, use{lacksContext: len(b.context) == 0}))
+}
+
+func (x *exchange) refuseNonce() {
+	x.params.refuse("nonce", "a provided nonce is not allowed, since every ciphertext has a random one")
 }
 
 func (x *exchange) binding() binding {
@@ -124,25 +113,40 @@ func upsert(x *exchange) (plan, error) {
 	if k != nil {
 		return batched(encrypt)(x)
 	}
-	if kind := keyTypes[x.params.text("type")]; kind.spec != shape.KeySpecSymmetricDefault {
+	chosen := x.choices(upserting)
+	if kind, err := chosen.keyType(); err != nil || kind != symmetric {
 		return plan{}, invalid("encrypting creates only symmetric keys")
 	}
+	item := x.route
+	item.prepare = encrypt
 	var p plan
+	var derived bool // as in Vault, if the first use has a context
 	if x.params.raw("batch_input") != nil {
-		p, err = batched(encrypt)(x)
+		var b *batch
+		b, err = x.readBatch(item)
+		if err != nil {
+			return plan{}, err
+		}
+		p.do = b.run
+		derived = b.allHaveContext()
 	} else {
-		item, values := x.route, x.params.values
-		item.prepare = encrypt
-		_, _ = x.plaintext(), x.binding() // no key is made for a request that is malformed
+		values := x.params.values
+		_ = x.plaintext() // no key is made for a request that is malformed
+		x.refuseNonce()
 		x.params.number("key_version")
 		p.do = func(ctx context.Context, _ any) (any, error) { return x.part(ctx, item, values) }
+		derived = len(x.binding().context) > 0
 	}
+	if derived {
+		chosen[derivedSetting] = true
+	}
+	create := route{event: "CreateKey", effects: effect.AddsMaterial, name: item.name, prepare: ensureKey(chosen)}
 	return plan{parts: true, do: func(ctx context.Context, _ any) (any, error) {
-		if _, err := x.part(ctx, route{event: "CreateKey", effects: effect.AddsMaterial, name: x.route.name, prepare: ensureKey}, nil); err != nil {
+		if _, err := x.part(ctx, create, nil); err != nil {
 			return nil, err
 		}
 		return p.do(ctx, nil)
-	}}, err
+	}}, nil
 }
 
 func encrypt(x *exchange) (plan, error) {
@@ -201,6 +205,7 @@ func rewrap(x *exchange) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
+	x.refuseNonce()
 	ec := x.binding().encryptionContext(c.body != nil)
 	p := x.kms("ReEncrypt", &region.ReEncryptInput{
 		CiphertextBlob: c.blob, SourceKeyID: shape.Some(alias), DestinationKeyID: alias,
@@ -254,7 +259,6 @@ func random(x *exchange) (plan, error) {
 	if !given {
 		size = 32
 	}
-	x.params.raw("source")
 	for word := range strings.SplitSeq(x.route.option, "/") {
 		if word != "" && word != "platform" && word != "seal" && word != "all" {
 			size = x.params.natural("the number of bytes", word)

@@ -121,9 +121,9 @@ func (c *client) want(line string, headers ...string) (int, string) {
 	return status, answer
 }
 
-// script returns the lines of testdata/requests.txt.
-func script(t *testing.T) []string {
-	lines := strings.Split(string(testutil.Must(os.ReadFile("testdata/requests.txt"))(t)), "\n")
+// script returns the requests in a file of testdata.
+func script(t *testing.T, file string) []string {
+	lines := strings.Split(string(testutil.Must(os.ReadFile("testdata/"+file))(t)), "\n") //nolint:gosec // our own
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" || line[0] == '#' })
 }
 
@@ -131,7 +131,7 @@ func TestRequests(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	c := l.admin()
-	for _, line := range script(t) {
+	for _, line := range script(t, "requests.txt") {
 		c.want(strings.TrimPrefix(line, "! "))
 	}
 	l.Stop()
@@ -212,7 +212,7 @@ func TestRefusals(t *testing.T) {
 
 	ring := testutil.Must(l.KMS().DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: new("alias/kv/secret")}))(t).KeyMetadata.KeyId
 	testutil.Must(l.KMS().DisableKey(t.Context(), &kms.DisableKeyInput{KeyId: ring}))(t)
-	admin.want(`GET secret/data/1 => 400 is disabled`)
+	admin.want(`GET secret/data/1 => 403 is disabled`)
 }
 
 // TestKeyringIsNotDeleted: a keyring whose alias is the name of a transit key, as those of KMIP are, stays.
