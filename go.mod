@@ -2,6 +2,9 @@ module github.com/trentkms/trent
 
 go 1.26.4
 
+// Appliances make certificates with negative serial numbers, which crypto/x509 would not parse.
+godebug x509negativeserial=1
+
 require (
 	filippo.io/age v1.3.2
 	filippo.io/mldsa v1.0.0
@@ -40,6 +43,7 @@ require (
 	github.com/prometheus/client_model v0.6.3
 	github.com/prometheus/common v0.72.0
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.2
+	github.com/smallstep/pkcs7 v0.3.0
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.0.10
 	github.com/tidwall/btree v1.8.2
@@ -52,6 +56,7 @@ require (
 	golang.org/x/text v0.43.0
 	google.golang.org/grpc v1.82.1
 	k8s.io/kms v0.37.4
+	software.sslmate.com/src/go-pkcs12 v0.8.0
 )
 
 require (

@@ -1,12 +1,10 @@
 package kmipenrol
 
 import (
-	"bytes"
 	"context"
 	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -19,8 +17,8 @@ import (
 	"time"
 
 	"github.com/trentkms/trent/cluster/durable"
-	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/base/clientcert"
+	"github.com/trentkms/trent/internal/client/certfile"
 )
 
 // DefaultDays is how long a new certificate is valid.
@@ -41,43 +39,22 @@ type Identity struct {
 	key         crypto.Signer
 }
 
-// ReadIdentity reads a certificate in PEM or DER, and its key unless keyFile is "".
+// ReadIdentity is ReadProtectedIdentity for files without a password.
 func ReadIdentity(certificateFile, keyFile string) (*Identity, error) {
-	raw, err := os.ReadFile(filepath.Clean(certificateFile))
-	defer clear(raw)
+	return ReadProtectedIdentity(certificateFile, keyFile, "")
+}
+
+// ReadProtectedIdentity reads a certificate, and its key if one of the files has it. keyFile may be
+// "". password is that of a file in PKCS#12.
+func ReadProtectedIdentity(certificateFile, keyFile, password string) (*Identity, error) {
+	pair, err := certfile.ReadPair(certificateFile, keyFile, password)
 	if err != nil {
 		return nil, err
 	}
-	der := bytes.Clone(raw)
-	if text, err := textfile.Decode(raw); err == nil {
-		defer clear(text)
-		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-			if der = block.Bytes; block.Type == "CERTIFICATE" {
-				break
-			}
-		}
-	}
-	id := &Identity{}
-	if id.Certificate, err = x509.ParseCertificate(der); err != nil {
-		return nil, fmt.Errorf("%s has no certificate in PEM or DER (give a signing request with --request): %w", certificateFile, err)
-	}
-	if err := clientcert.Check(id.Certificate, nil, "", time.Now()); err != nil {
+	if err := clientcert.Check(pair.Certificate, nil, "", time.Now()); err != nil {
 		return nil, fmt.Errorf("%s: %w", certificateFile, err)
 	}
-	if keyFile == "" {
-		return id, nil
-	}
-	key, err := textfile.Read(keyFile)
-	defer clear(key)
-	if err != nil {
-		return nil, err
-	}
-	pair, err := tls.X509KeyPair(certificatePEM(der), key)
-	if err != nil {
-		return nil, fmt.Errorf("%s is not the certificate's key in PEM, without a password: %w", keyFile, err)
-	}
-	id.key, _ = pair.PrivateKey.(crypto.Signer)
-	return id, nil
+	return &Identity{Certificate: pair.Certificate, key: pair.Key}, nil
 }
 
 // MakeIdentity writes a new key and its certificate into a folder, and replaces no file. The key is
@@ -111,21 +88,14 @@ func MakeIdentity(dir, name string, days int) (*Identity, error) {
 	return &Identity{cert, key}, err
 }
 
-// ReadRequest reads a certificate signing request in PEM or DER.
+// ReadRequest reads a certificate signing request.
 func ReadRequest(file string) (*x509.CertificateRequest, error) {
-	der, err := os.ReadFile(filepath.Clean(file))
+	f, err := certfile.Read(file, "")
 	if err != nil {
 		return nil, err
 	}
-	if text, err := textfile.Decode(der); err == nil {
-		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-			if der = block.Bytes; strings.HasSuffix(block.Type, "CERTIFICATE REQUEST") { // some begin with NEW
-				break
-			}
-		}
-	}
-	request, err := x509.ParseCertificateRequest(der)
-	if err != nil {
+	request := f.Request
+	if request == nil {
 		return nil, fmt.Errorf("%s has no signing request in PEM or DER (give a certificate with --certificate)", file)
 	}
 	if err = clientcert.Check(&x509.Certificate{PublicKey: request.PublicKey}, nil, "", time.Time{}); err == nil {
