@@ -22,7 +22,10 @@ func secretOperations() []*Operation {
 	}
 	guard := row("GuardKeyring", Write, QuotaOfChanges)
 	guard.Effects = effect.RevokesRights // it has no action of its own
+	compare := row("CompareSecretValue", Crypto, QuotaOfKeys, "SecretId")
+	compare.Effects = effect.UsesKey // it needs the action of CreateSecret
 	return []*Operation{
+		define(compare, secrets.Compare),
 		repeatable(define(row("CreateSecret", Write, QuotaOfKeys, "SecretId", "NumberOfBytes", "Type", "State", "Names"),
 			secrets.Create), secrets.CreateAgain),
 		define(row("DescribeSecret", Read, QuotaOfNone, "SecretId"), secrets.Describe),
@@ -33,5 +36,6 @@ func secretOperations() []*Operation {
 		repeatable(define(row("PutSecretValue", Write, QuotaOfKeys, "SecretId", "VersionNumber", "CheckAndSet"),
 			secrets.Put), secrets.PutAgain),
 		define(row("UndeleteSecret", Write, QuotaOfNone, "SecretId", "Serial", "VersionNumber"), secrets.Undelete),
+		define(row("UpdateSecret", Write, QuotaOfNone, "SecretId", "RemoveNames", "State"), secrets.Update),
 	}
 }

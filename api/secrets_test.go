@@ -237,3 +237,24 @@ func TestKeyringForProtocols(t *testing.T) {
 		t.Errorf("Commit with a waiting period of a day = %v, want it refused", err)
 	}
 }
+
+// TestCompareGuessesNoPassword: who may only create secrets can compare keys, and nothing else.
+func TestCompareGuessesNoPassword(t *testing.T) {
+	t.Parallel()
+	l := newGrantLab(t)
+	root, r := l.root(owner), l.newRing(`"Action":"secrets:CreateSecret"`)
+	const long = `,"Value":"c2l4dGVlbiBieXRlIGtleQ=="`
+	for secret, want := range map[string]string{
+		`"SecretId":"key"` + long:                        `"Equal":true`,
+		`"SecretId":"short","Value":"b25l"`:              "UnsupportedOperationException",
+		`"SecretId":"data","Type":"SecretData"` + long:   "UnsupportedOperationException",
+		`"SecretId":"document","Type":"KeyValue"` + long: "UnsupportedOperationException",
+	} {
+		r.call(root, "CreateSecret", secret, succeeds)
+		r.call(root, "CompareSecretValue", secret, want)
+	}
+	r.call(root, "UpdateSecret", `"SecretId":"key","State":"Compromised"`, "AccessDeniedException")
+	r.call(root, "DisableKey", "", succeeds)
+	r.call(root, "CompareSecretValue", `"SecretId":"key"`+long, "DisabledException")
+	l.newRing(`"Action":"secrets:DescribeSecret"`).call(root, "CompareSecretValue", `"SecretId":"key"`+long, "AccessDeniedException")
+}

@@ -86,6 +86,9 @@ var heavyKMS = map[string]heavy{
 	"ListSecrets":    {body: func(l *heavyLab) string { return l.about(l.keyring(20), "Limit", 1000) }},
 	"PutSecretValue": onSecret("Value", make([]byte, 64<<10)),
 	"UndeleteSecret": onSecret("VersionNumber", 1),
+	"UpdateSecret":   onSecret("State", "Compromised", "RemoveNames", slices.Repeat([]string{strings.Repeat("n", 512)}, 16)),
+
+	"CompareSecretValue": onSecret("Value", make([]byte, 64<<10)),
 
 	"ConnectCustomKeyStore":    noStore(),
 	"DeleteCustomKeyStore":     noStore(),

@@ -481,6 +481,7 @@ var calls = index([]row[Event]{
 	{Event{"kms.amazonaws.com", "CheckKeyrings"}, ReadsMetadata},
 	{Event{"kms.amazonaws.com", "CheckPolicy"}, ReadsMetadata},
 	{Event{"kms.amazonaws.com", "CompareKeyPolicies"}, ReadsMetadata},
+	{Event{"kms.amazonaws.com", "CompareSecretValue"}, UsesKey},
 	{Event{"kms.amazonaws.com", "ConnectCustomKeyStore"}, GrantsRights},
 	{Event{"kms.amazonaws.com", "CreateAlias"}, GrantsRights},
 	{Event{"kms.amazonaws.com", "CreateCustomKeyStore"}, Changes},

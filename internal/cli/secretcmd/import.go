@@ -3,12 +3,10 @@ package secretcmd
 import (
 	"bytes"
 	"context"
-	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +15,6 @@ import (
 	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/client/awsclient"
-	"github.com/trentkms/trent/internal/service/secrets"
 )
 
 // imported is a secret in a file, and the request that creates it.
@@ -34,10 +31,14 @@ const maxImportFile = 256 << 20
 
 func importCommand() *cobra.Command {
 	var cmd *cobra.Command
+	var r reading
 	cmd = command("import KEYRING FILE", "Bring secrets with their IDs, names and attributes; nothing is overwritten",
 		"trent secret import alias/vcenter keys.json",
 		func(ctx context.Context, c *awsclient.Client, in members, out io.Writer) error {
-			all, err := readImport(cmd, fmt.Sprint(in["File"]))
+			if err := checkEncoding(r.encoding); err != nil {
+				return exit.Usage(err)
+			}
+			all, err := readImport(cmd, fmt.Sprint(in["File"]), r)
 			defer func() {
 				for i := range all {
 					clear(all[i].Value)
@@ -50,11 +51,14 @@ func importCommand() *cobra.Command {
 		})
 	cmd.Long = cmd.Short + ". FILE, or - for standard input, is a JSON\n" +
 		"list, oldest first, of objects with SecretId and Value (base64), and optionally Type, State, Names,\n" +
-		"Attributes and CreationDate. A secret that is there with the same value is skipped, so an import can be repeated."
+		"Attributes and CreationDate. A secret that is there with the same value is skipped, so an import can be repeated.\n" +
+		"Such a secret loses a name that has passed to another one in the file, and takes a later state."
+	cmd.Flags().StringVar(&r.encoding, "encoding", "", "of the values: base64 or hex (default: base64, or hex where a key's length shows it)")
+	cmd.Flags().BoolVar(&r.ignoreLengths, "ignore-lengths", false, "take keys that are not as long as their Cryptographic Length says")
 	return cmd
 }
 
-func readImport(cmd *cobra.Command, file string) (all []imported, err error) {
+func readImport(cmd *cobra.Command, file string, r reading) (all []imported, err error) {
 	f, err := open(cmd, file)
 	if err != nil {
 		return nil, err
@@ -68,6 +72,20 @@ func readImport(cmd *cobra.Command, file string) (all []imported, err error) {
 	if len(raw) > maxImportFile {
 		return nil, fmt.Errorf("it is larger than %d MiB: split it", maxImportFile>>20)
 	}
+	return parseImport(raw, r)
+}
+
+// parseImport also returns what it has decoded before an error, for the caller to wipe.
+func parseImport(raw []byte, r reading) (all []imported, err error) {
+	var entries []struct {
+		imported
+		Value encoded
+	}
+	defer func() {
+		for i := range entries {
+			clear(entries[i].Value)
+		}
+	}()
 	text, err := textfile.Decode(raw)
 	defer clear(text)
 	if err != nil {
@@ -75,15 +93,21 @@ func readImport(cmd *cobra.Command, file string) (all []imported, err error) {
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
-	if err := d.Decode(&all); err != nil {
+	if err := d.Decode(&entries); err != nil {
 		return all, fmt.Errorf("it is no list of secrets: %w", textfile.Place(text, err))
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return all, errors.New("there is more after the list")
 	}
-	for i := range all {
-		if all[i].SecretID == "" || len(all[i].Value) == 0 {
+	for i := range entries {
+		s := &entries[i].imported
+		if s.SecretID == "" || len(entries[i].Value) == 0 {
 			return all, fmt.Errorf("secret %d lacks SecretId or Value", i+1)
+		}
+		s.Value, err = r.value(s, entries[i].Value)
+		all = append(all, *s)
+		if err != nil {
+			return all, fmt.Errorf("nothing was imported: secret %d (%.80q): %w", i+1, s.SecretID, err)
 		}
 	}
 	return all, nil
@@ -92,6 +116,7 @@ func readImport(cmd *cobra.Command, file string) (all []imported, err error) {
 // importAll goes on after a secret that is refused for what it is, and stops at any other error.
 func importAll(ctx context.Context, c *awsclient.Client, keyring string, all []imported, out io.Writer) error {
 	made, there, refused := 0, 0, 0
+	same := map[string]*imported{}
 	for i := range all {
 		s := &all[i]
 		err := c.KMS(ctx, "CreateSecret", struct {
@@ -102,11 +127,14 @@ func importAll(ctx context.Context, c *awsclient.Client, keyring string, all []i
 		switch {
 		case err == nil:
 			made++
+			same[s.SecretID] = s
 			continue
 		case awsclient.IsCode(err, "AlreadyExistsException"):
 			err = compare(ctx, c, keyring, s)
-			if err != nil && strings.HasSuffix(err.Error(), secrets.Withheld) { // or a repeat could never succeed
-				err = terminal.Say(out, "%s: the ID is taken; values not compared. %s\n", s.SecretID, secrets.Withheld)
+			if err == nil {
+				same[s.SecretID] = s
+			} else if errors.Is(err, errNotCompared) { // or a repeat could never succeed
+				err = terminal.Say(out, "%s: %s.\n", s.SecretID, err.Error())
 			}
 			if err == nil {
 				there++
@@ -118,21 +146,11 @@ func importAll(ctx context.Context, c *awsclient.Client, keyring string, all []i
 		refused++
 		_ = terminal.Say(out, "%s: %s\n", s.SecretID, err.Error()) // the summary reports a failing output
 	}
-	if err := terminal.Say(out, "%d imported, %d there already.\n", made, there); err != nil || refused == 0 {
+	if err := terminal.Say(out, "%d imported, %d there already.\n", made, there); err != nil {
+		return err
+	}
+	if err := catchUp(ctx, c, keyring, same, out); err != nil || refused == 0 {
 		return err
 	}
 	return fmt.Errorf("%s not imported", cli.Count(refused, "secret"))
-}
-
-// compare fails unless the keyring has the secret with the same value.
-func compare(ctx context.Context, c *awsclient.Client, keyring string, s *imported) error {
-	var got struct{ Value []byte }
-	if err := c.KMS(ctx, "GetSecretValue", members{"KeyId": keyring, "SecretId": s.SecretID}, &got); err != nil {
-		return fmt.Errorf("the ID is taken, and the values could not be compared: %w", err)
-	}
-	defer clear(got.Value)
-	if subtle.ConstantTimeCompare(got.Value, s.Value) != 1 {
-		return errors.New("the ID is taken by a secret with another value")
-	}
-	return nil
 }

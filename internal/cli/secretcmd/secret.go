@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
+	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/client/awsclient"
@@ -100,6 +101,25 @@ func printJSON(out io.Writer, v any) error {
 	return e.Encode(v)
 }
 
+// list returns all pages of ListSecrets.
+func list(ctx context.Context, c *awsclient.Client, in members) ([]metadata, error) {
+	in["Limit"] = 1000
+	all := []metadata{}
+	for {
+		var page struct {
+			Secrets    []metadata
+			NextMarker string
+		}
+		if err := c.KMS(ctx, "ListSecrets", in, &page); err != nil {
+			return nil, err
+		}
+		all, in["Marker"] = append(all, page.Secrets...), page.NextMarker
+		if page.NextMarker == "" {
+			return all, nil
+		}
+	}
+}
+
 func listCommand() *cobra.Command {
 	var (
 		name, prefix string
@@ -108,20 +128,12 @@ func listCommand() *cobra.Command {
 	)
 	cmd := command("list KEYRING", "List secrets, newest first", "trent secret list alias/ceph --name bucket-1",
 		func(ctx context.Context, c *awsclient.Client, in members, out io.Writer) error {
-			in["Limit"] = 1000
 			with(in, "Name", name)
 			with(in, "Prefix", prefix)
 			with(in, "Destroyed", destroyed)
-			all := []metadata{}
-			for more := true; more; {
-				var page struct {
-					Secrets    []metadata
-					NextMarker string
-				}
-				if err := c.KMS(ctx, "ListSecrets", in, &page); err != nil {
-					return err
-				}
-				all, in["Marker"], more = append(all, page.Secrets...), page.NextMarker, page.NextMarker != ""
+			all, err := list(ctx, c, in)
+			if err != nil {
+				return err
 			}
 			if format == cli.FormatJSON {
 				return printJSON(out, all)
@@ -143,6 +155,7 @@ func listCommand() *cobra.Command {
 func createCommand() *cobra.Command {
 	var (
 		id, kind, file string
+		encoding       string
 		names          []string
 		size           int
 		cmd            *cobra.Command
@@ -153,15 +166,21 @@ func createCommand() *cobra.Command {
 			in["Type"], in["Names"] = kind, names
 			with(in, "SecretId", id)
 			switch {
+			case file == "" && encoding != "":
+				return exit.Usage(errors.New("--encoding goes with --value-file"))
 			case file == "":
 				in["NumberOfBytes"] = size
 			case cmd.Flags().Changed("bytes"):
 				return exit.Usage(errors.New("give either --bytes or --value-file"))
 			default:
-				value, err := readValue(cmd, file)
+				value, err := readValue(cmd, file, encoding)
 				defer clear(value)
 				if err != nil {
 					return exit.Usage(err)
+				}
+				if encoding == "" && kind == secrets.TypeSymmetricKey && looksLikeText(value) {
+					_ = terminal.Say(cmd.ErrOrStderr(), "The key is the file's %d bytes, although they look like hexadecimal or base64. "+
+						"--encoding would decode them.\n", len(value)) // only a warning
 				}
 				in["Value"] = value
 			}
@@ -176,6 +195,7 @@ func createCommand() *cobra.Command {
 	cmd.Flags().StringVar(&kind, "type", secrets.TypeSymmetricKey, "SymmetricKey, SecretData, PublicKey, PrivateKey or KeyValue")
 	cmd.Flags().IntVar(&size, "bytes", 32, "the length of the generated value")
 	cmd.Flags().StringVar(&file, "value-file", "", "take the value from this file, byte for byte; - is standard input")
+	cmd.Flags().StringVar(&encoding, "encoding", "", "decode that file first: base64 or hex")
 	return cmd
 }
 
@@ -187,13 +207,26 @@ func open(cmd *cobra.Command, file string) (io.ReadCloser, error) {
 	return os.Open(file) //nolint:gosec // the user's own argument
 }
 
-func readValue(cmd *cobra.Command, file string) ([]byte, error) {
+func readValue(cmd *cobra.Command, file, encoding string) ([]byte, error) {
+	if err := checkEncoding(encoding); err != nil {
+		return nil, err
+	}
 	f, err := open(cmd, file)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	value, err := io.ReadAll(io.LimitReader(f, secrets.MaxValue+1))
+	const longestText = 8 * secrets.MaxValue // hexadecimal with colons, in UTF-16
+	value, err := io.ReadAll(io.LimitReader(f, longestText+1))
+	if err == nil && encoding != "" && len(value) <= longestText {
+		defer clear(value)
+		text, _ := textfile.Decode(value) // what is no text is in neither encoding
+		defer clear(text)
+		value = decode(text, encoding)
+		if value == nil {
+			return nil, fmt.Errorf("%s is not in %s", file, encoding)
+		}
+	}
 	if err == nil && (len(value) == 0 || len(value) > secrets.MaxValue) {
 		err = fmt.Errorf("%s: the value of a secret has 1 to %d bytes", file, secrets.MaxValue)
 	}

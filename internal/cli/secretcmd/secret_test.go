@@ -73,3 +73,16 @@ func TestCommands(t *testing.T) {
 	run("^$", "undelete", id, "--allow-shared-names")
 	run(`=\n$`, "get", id)
 }
+
+// FuzzImport: no file makes the reader panic, and a key that it takes is as long as the file says.
+func FuzzImport(f *testing.F) {
+	f.Add([]byte(`[{"SecretId":"1","Value":"0x00:11","Attributes":[{"Name":"Cryptographic Length","Value":"16"}]},{"SecretId":"2","Value":"b25l"}]`))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		all, err := parseImport(raw, reading{})
+		for i := range all {
+			if bits, n := all[i].statedBits(), len(all[i].Value); err == nil && (n == 0 || bits != 0 && (bits <= 8*n-32 || bits > 8*n)) {
+				t.Errorf("a value of %d bytes is taken with the length %d", n, bits)
+			}
+		}
+	})
+}
