@@ -90,6 +90,9 @@ func (x *jsonExchange) Decode(_ context.Context, r *pipeline.Request) (_ pipelin
 	if x.invalid, err = decodeJSON(x.op.Input, r.Body, x.in); err != nil {
 		return x, err
 	}
+	if x.op.Own != nil && x.invalid == nil {
+		return x.op.Own(x.in), x.readSignature(r.Body)
+	}
 	return x, x.readSignature(r.Body)
 }
 

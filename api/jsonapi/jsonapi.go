@@ -8,6 +8,7 @@ import (
 	"github.com/trentkms/trent/api/awsjson"
 	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/request/compose"
+	"github.com/trentkms/trent/internal/request/pipeline"
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 )
@@ -61,6 +62,9 @@ type Operation struct {
 	Change func(ctx context.Context, kms KMS, in any) (out any, err error)
 	// Compose is called instead of Do if it is set, for an operation that is made of others.
 	Compose func(ctx context.Context, parts compose.Parts, c *region.Call, in any) (out any, err error)
+	// Own, if it is set, returns what is run for a valid input. That names its own permissions, and
+	// is metered and recorded in its own way.
+	Own func(in any) pipeline.Operation
 }
 
 // With declares the operation's effects, and returns the operation.

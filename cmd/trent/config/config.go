@@ -89,6 +89,8 @@ type Listener struct {
 	KeyFile    string `hcl:"tls_key_file,optional"`
 	MinVersion string `hcl:"tls_min_version,optional"`
 	PlainHTTP  bool   `hcl:"plain_http,optional"`
+	// LegacyTLS lets a KMIP listener take older clients of TLS 1.2. It needs FIPS mode off.
+	LegacyTLS bool `hcl:"tls_legacy,optional"`
 	// Names are the names at which clients reach the listener, for a certificate of the region's own authority.
 	Names []string `hcl:"tls_names,optional"`
 	// Serves is api (the KMS API, with IAM and STS), kmip, ops (health and metrics), vault or xks (served key stores). The default is ops for a listener
@@ -456,7 +458,7 @@ func (l *Listener) complete(base string) error {
 	}
 	resolve(base, &l.CertFile)
 	resolve(base, &l.KeyFile)
-	if err := errors.Join(l.completeSignIns(), l.checkConsoleRegions()); err != nil {
+	if err := errors.Join(l.completeSignIns(), l.checkConsoleRegions(), l.checkLegacyTLS()); err != nil {
 		return err
 	}
 	return l.completeEndpoint(base)

@@ -171,6 +171,8 @@ func TestRefusals(t *testing.T) {
 		{"address", `"127.0.0.1:7600"`, `"7600"`, `address "7600" is not host:port`},
 		{"served stores with neither TLS nor plain", `plain_http = true`, `serves = "xks"`, "give tls_cert_file and tls_key_file, or tls_names"},
 		{"KMIP without TLS", `plain_http = true`, "plain_http = true\nserves = \"kmip\"", "KMIP needs TLS"},
+		{"legacy TLS for the API", `plain_http = true`, `tls_legacy = true`, "tls_legacy is for listeners of KMIP"},
+		{"legacy TLS 1.3", `plain_http = true`, "serves = \"kmip\"\ntls_legacy = true\ntls_min_version = \"1.3\"", "tls_min_version excludes"},
 		{"half a pair", `plain_http = true`, `tls_cert_file = "c"`, "go together"},
 		{"TLS version", `plain_http = true`, "plain_http = true\n  tls_min_version = \"1.1\"", `it is "1.2" or "1.3"`},
 		{"sign-in without console", `plain_http = true`, "plain_http = true\n  sign_in \"a\" {\n    issuer = \"https://a.example\"\n    client_id = \"a\"\n    role = \"a\"\n  }", `set console = true too`},

@@ -2,25 +2,25 @@ package kmipcmd
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/protocol/kmip"
 )
 
-type exporting struct{ certificate, key, caFile, serverName, version string }
+type exporting struct {
+	certificate, key, pfxPasswordFile string
+	user, passwordFile                string
+	caFile, serverName, version       string
+	legacy                            bool
+}
 
 func exportCommand() *cobra.Command {
 	var e exporting
@@ -36,30 +36,15 @@ func exportCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&e.certificate, "certificate", "", "file with a client certificate that the server knows")
-	f.StringVar(&e.key, "key", "", "file with its key")
-	f.StringVar(&e.caFile, "ca-file", "", "file with the CA of the server's certificate (default: the system's)")
+	f.StringVar(&e.key, "key", "", "file with its key, unless the first has it")
+	f.StringVar(&e.pfxPasswordFile, "pfx-password-file", "", pfxPasswordUsage)
+	f.StringVar(&e.user, "user", "", "user name to send with each request")
+	f.StringVar(&e.passwordFile, "password-file", "", "file with that user's password")
+	f.BoolVar(&e.legacy, "tls-legacy", false, "also offer RSA key exchange, for an old server; needs GODEBUG=fips140=off")
+	f.StringVar(&e.caFile, "ca-file", "", "file with the server's CA, or its own certificate (default: the system's)")
 	f.StringVar(&e.serverName, "server-name", "", "name in the server's certificate (default: the host of SERVER)")
 	f.StringVar(&e.version, "kmip-version", "1.4", "version to speak, 1.0 to 1.4")
 	return cmd
-}
-
-func (e *exporting) tls() (*tls.Config, error) {
-	pair, err := tls.LoadX509KeyPair(e.certificate, e.key)
-	if err != nil {
-		return nil, fmt.Errorf("--certificate and --key: %w", err)
-	}
-	cfg := &tls.Config{
-		MinVersion: tls.VersionTLS12, ServerName: e.serverName,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil },
-	}
-	if e.caFile == "" {
-		return cfg, nil
-	}
-	text, err := textfile.Read(e.caFile)
-	if cfg.RootCAs = x509.NewCertPool(); err == nil && !cfg.RootCAs.AppendCertsFromPEM(text) {
-		err = fmt.Errorf("%s has no certificate in PEM", e.caFile)
-	}
-	return cfg, err
 }
 
 func (e *exporting) run(cmd *cobra.Command, server string, ids []string) error {
@@ -67,17 +52,24 @@ func (e *exporting) run(cmd *cobra.Command, server string, ids []string) error {
 	if minor < 0 {
 		return exit.Usage(errors.New("--kmip-version is 1.0 to 1.4"))
 	}
-	cfg, err := e.tls()
+	if e.passwordFile != "" && e.user == "" {
+		return exit.Usage(errors.New("--password-file goes with --user"))
+	}
+	password, err := readPassword(e.passwordFile)
 	if err != nil {
 		return exit.Usage(err)
 	}
-	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: 30 * time.Second}, Config: cfg}).DialContext(cmd.Context(), "tcp", server)
+	cfg, err := e.tls(server)
+	if err != nil {
+		return exit.Usage(err)
+	}
+	conn, err := e.dial(cmd.Context(), server, cfg)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(cmd.Context(), func() { _ = conn.Close() })()
-	source := &kmip.Source{Conn: conn, Minor: int64(minor)}
+	source := &kmip.Source{Conn: conn, Minor: int64(minor), User: e.user, Password: password}
 	if len(ids) == 0 {
 		if ids, err = source.IDs(); err != nil {
 			return errors.New(terminal.InLine(err.Error()))

@@ -35,7 +35,7 @@ import (
 func Command() *cobra.Command {
 	cmd := cli.Group("kmip", "Enrol and manage KMIP clients, and fetch the keys of another KMIP server",
 		enrolCommand(), clientcmd.List(enrolment.KMIP), renewCommand(), retireCommand(), clientcmd.Remove(enrolment.KMIP, "nas"),
-		exportCommand())
+		rekeyCommand(), revokeCommand(), exportCommand())
 	cmd.Long = cmd.Short + ".\nThe commands read the environment of the AWS CLI. 'trent secret' manages the keys of a client."
 	return cmd
 }
@@ -51,6 +51,7 @@ func withPort(address string) string {
 // pinning is what enrol and renew share: a certificate is made or taken, pinned and described.
 type pinning struct {
 	certificate, key, requestFile, dir, server, caFile string
+	pfxPasswordFile                                    string
 	days                                               int
 
 	api       *awsclient.Client
@@ -64,6 +65,7 @@ func (p *pinning) flags(cmd *cobra.Command, dir string) {
 	f := cmd.Flags()
 	f.StringVar(&p.certificate, "certificate", "", "file with the client's own certificate (default: make one)")
 	f.StringVar(&p.key, "key", "", "file with that certificate's key, which only signs the proof; without it an operator must approve")
+	f.StringVar(&p.pfxPasswordFile, "pfx-password-file", "", pfxPasswordUsage)
 	f.StringVar(&p.requestFile, "request", "", "file with the client's certificate signing request, which is signed")
 	f.StringVar(&p.dir, "dir", "", "folder for a new certificate, its key and the client's settings (default "+dir+")")
 	f.IntVar(&p.days, "days", kmipenrol.DefaultDays, "how long a new certificate is valid")
@@ -87,9 +89,9 @@ func (p *pinning) prepare(name, dir string) (err error) {
 	case p.certificate != "" && p.requestFile != "":
 		err = errors.New("give --certificate or --request, not both")
 	case p.certificate != "":
-		p.identity, err = kmipenrol.ReadIdentity(p.certificate, p.key)
-	case p.key != "":
-		err = errors.New("--key goes with --certificate")
+		err = p.readIdentity()
+	case p.key != "" || p.pfxPasswordFile != "":
+		err = errors.New("--key and --pfx-password-file go with --certificate")
 	case p.requestFile != "":
 		p.request, err = kmipenrol.ReadRequest(p.requestFile)
 	}
@@ -100,6 +102,14 @@ func (p *pinning) prepare(name, dir string) (err error) {
 		return exit.Usage(err)
 	}
 	return nil
+}
+
+func (p *pinning) readIdentity() error {
+	password, err := readPassword(p.pfxPasswordFile)
+	if err == nil {
+		p.identity, err = kmipenrol.ReadProtectedIdentity(p.certificate, p.key, password)
+	}
+	return err
 }
 
 // checkDir refuses a folder in which a new identity would replace another.

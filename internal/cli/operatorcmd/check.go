@@ -177,6 +177,7 @@ func problems(ctx context.Context, cfg *config.File) (all []error) {
 			all = append(all, err) // which names the listener
 		}
 		setting := fmt.Sprintf("listener %q", l.Name)
+		note(setting, node.CheckLegacyTLS(l))
 		if l.CertFile != "" {
 			note(setting, usableCertificate(l.CertFile, l.KeyFile))
 		}

@@ -165,12 +165,19 @@ func TestMove(t *testing.T) {
 func pykmipServer(t *testing.T, l *lab, client string) (address, ca string) {
 	dir := t.TempDir()
 	files := testutil.Must(devtls.Make(dir, "127.0.0.1"))(t)
+	return pykmipServerWith(t, l, client, files.Cert, files.Key, ""), files.CA
+}
+
+// pykmipServerWith is pykmipServer with a certificate, further settings, and further variables.
+func pykmipServerWith(t *testing.T, l *lab, client, certificate, key, more string, env ...string) (address string) {
+	dir := t.TempDir()
 	free := testutil.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	l.must(free.Close())
 	settings := fmt.Sprintf("[server]\nhostname=127.0.0.1\nport=%d\ncertificate_path=%s\nkey_path=%s\nca_path=%s\nauth_suite=TLS1.2\n"+
-		"policy_path=%s\ndatabase_path=%s/objects\n", free.Addr().(*net.TCPAddr).Port, files.Cert, files.Key, client, t.TempDir(), dir)
-	l.must(os.WriteFile(filepath.Join(dir, "server.conf"), []byte(settings), 0o600))
+		"policy_path=%s\ndatabase_path=%s/objects\n", free.Addr().(*net.TCPAddr).Port, certificate, key, client, t.TempDir(), dir)
+	l.must(os.WriteFile(filepath.Join(dir, "server.conf"), []byte(settings+more), 0o600))
 	cmd := python(t, "-c", "from kmip.services.server.server import main; main()", "-f", filepath.Join(dir, "server.conf"), "-l", filepath.Join(dir, "log"))
+	cmd.Env = append(os.Environ(), env...)
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // it has children
 	l.must(cmd.Start())
@@ -179,5 +186,5 @@ func pykmipServer(t *testing.T, l *lab, client string) (address, ca string) {
 		log, _ := os.ReadFile(filepath.Join(dir, "log"))
 		return bytes.Contains(log, []byte("Starting connection service"))
 	})
-	return free.Addr().String(), files.CA
+	return free.Addr().String()
 }

@@ -17,6 +17,33 @@ import (
 type Source struct {
 	Conn  net.Conn
 	Minor int64 // of the version to speak
+	// User and Password are sent with each request, unless they are "".
+	User, Password string
+}
+
+// The tags of a credential, which only this client writes.
+const (
+	tagSentAuthentication  ttlv.Tag = 0x42000C
+	tagSentCredential      ttlv.Tag = 0x420023
+	tagSentCredentialType  ttlv.Tag = 0x420024
+	tagSentCredentialValue ttlv.Tag = 0x420025
+	tagSentUsername        ttlv.Tag = 0x420099
+	tagSentPassword        ttlv.Tag = 0x4200A1
+)
+
+// authentication is absent without a user.
+func (s *Source) authentication() ttlv.Item {
+	if s.User == "" {
+		return ttlv.Item{}
+	}
+	var password ttlv.Item
+	if s.Password != "" {
+		password = ttlv.String(tagSentPassword, s.Password)
+	}
+	const usernameAndPassword = 1
+	return ttlv.Struct(tagSentAuthentication, ttlv.Struct(tagSentCredential,
+		ttlv.Number(tagSentCredentialType, ttlv.Enumeration, usernameAndPassword),
+		ttlv.Struct(tagSentCredentialValue, ttlv.String(tagSentUsername, s.User), password)))
 }
 
 // Exported is an object in the form that trent secret import reads.
@@ -39,7 +66,7 @@ const (
 func (s *Source) call(buf *ttlv.Writer, operation int64, payload ...ttlv.Item) (ttlv.Item, error) {
 	var request ttlv.Writer
 	request.Add(ttlv.Struct(tagRequestMessage,
-		ttlv.Struct(tagRequestHeader, version(s.Minor), number(tagBatchCount, 1)),
+		ttlv.Struct(tagRequestHeader, version(s.Minor), s.authentication(), number(tagBatchCount, 1)),
 		ttlv.Struct(tagBatchItem, number(tagOperation, operation), ttlv.Struct(tagRequestPayload, payload...))))
 	defer request.Wipe()
 	_ = s.Conn.SetDeadline(time.Now().Add(callTimeout)) // a failure shows in the write

@@ -67,14 +67,18 @@ func (l *lab) must(err error) {
 	}
 }
 
-func newLab(t testing.TB) *lab {
+func newLab(t testing.TB) *lab { return newLabWith(t, func(*config.File, *node.Outside) {}) }
+
+func newLabWith(t testing.TB, change func(*config.File, *node.Outside)) *lab {
 	l, f := &lab{TB: t}, nodetest.Config(t)
 	f.Listeners = []config.Listener{
 		{Name: "api", Address: "127.0.0.1:0"},
 		{Name: "kmip", Serves: "kmip", Address: "127.0.0.1:0", ProxyProtocol: "optional", TrustedProxies: []string{"127.0.0.1"}},
 	}
+	var outside node.Outside
+	change(f, &outside)
 	l.must(f.Complete(f.DataDir))
-	l.node = testutil.Must(node.Open(f, slog.New(slog.NewTextHandler(l, nil)), true))(t)
+	l.node = testutil.Must(node.OpenWith(f, slog.New(slog.NewTextHandler(l, nil)), true, outside))(t)
 	id, secret := node.NewCredentials()
 	l.must(l.node.Initialize(t.Context(), f.Account, id, secret))
 	listeners := testutil.Must(l.node.Listen(t.Context()))(t)

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/trentkms/trent/api/audit"
+	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/base/effect"
 	"github.com/trentkms/trent/internal/protocol/kmip/ttlv"
 	"github.com/trentkms/trent/internal/request/pipeline"
@@ -86,6 +87,7 @@ type call struct {
 	op       operation
 	item, in ttlv.Item
 	out      ttlv.Writer // the members of the response's payload
+	named    string      // the keyring that a signed request names, "" for that of a client's tag
 
 	// These are of the current attempt.
 	request *region.Call
@@ -109,11 +111,14 @@ func (c *call) Resolve(_ context.Context, r *pipeline.Request) (err error) {
 	if c.op.needs == "" && c.op.makes == 0 {
 		return nil
 	}
-	tag := KeyringIn(r.Call.Caller.Standing.Identity.Tags, c.cfg.Service.Region())
-	if tag.Value == "" {
+	var tag fsm.Tag
+	if c.named == "" {
+		tag = KeyringIn(r.Call.Caller.Standing.Identity.Tags, c.cfg.Service.Region())
+	}
+	if tag.Value == "" && c.named == "" {
 		return fail(permissionDenied, "The user %s has no tag %s, which names its keyring.", r.Call.Caller.ARN, tag.Key)
 	}
-	c.keyring, err = secrets.Resolve(c.cfg.Service, &r.Call, tag.Value)
+	c.keyring, err = secrets.Resolve(c.cfg.Service, &r.Call, cmp.Or(c.named, tag.Value))
 	if err != nil {
 		return err
 	}

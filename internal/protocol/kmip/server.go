@@ -19,7 +19,6 @@ import (
 	"net"
 	"runtime/debug"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/trentkms/trent/api/throttle"
@@ -56,8 +55,13 @@ type Config struct {
 	// Certificate is the listener's, MinVersion its lowest version of TLS.
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	MinVersion  uint16
-	// Draining reports whether the node is about to stop. Each answer then ends its connection.
+	// Legacy adds the cipher suites of old clients.
+	Legacy bool
+	// Draining reports whether the node is about to go. Each answer then ends its connection.
 	Draining func() bool
+	// Refusing, unless it is nil, reports whether the node refuses new connections since it cannot
+	// serve. A General Failure then ends its connection, so that the client looks for another node.
+	Refusing func() bool
 }
 
 // Server serves one listener.
@@ -75,22 +79,11 @@ type Server struct {
 	closing  bool
 }
 
-// helloKey is where the context of a handshake has room for what the client offered.
-type helloKey struct{}
-
 // NewServer makes a server.
 func NewServer(cfg Config) *Server {
 	s := &Server{cfg: cfg, busy: map[net.Conn]bool{}}
 	s.life, s.end = context.WithCancel(context.Background())
-	s.tls = handshake.NewServer(&tls.Config{
-		MinVersion: max(cfg.MinVersion, tls.VersionTLS12), GetCertificate: cfg.Certificate, //nolint:gosec // at least 1.2
-		// The handshake shows that the client has the certificate's key. Whose it is, each request finds out.
-		ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
-		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			*hello.Context().Value(helloKey{}).(**tls.ClientHelloInfo) = hello
-			return nil, nil
-		},
-	})
+	s.tls = handshake.NewServer(cfg.tls())
 	return s
 }
 
@@ -256,7 +249,8 @@ func (c *conn) exchange(raw net.Conn, in *bufio.Reader) bool {
 	if !c.mark(raw, false) || c.broken || c.cfg.Draining() {
 		return false
 	}
-	if err != nil || m.reason == authenticationNotSuccessful {
+	outage := m.reason == generalFailure && c.cfg.Refusing != nil && c.cfg.Refusing()
+	if err != nil || outage || m.reason == authenticationNotSuccessful {
 		// Closing over unread bytes resets the connection, and the client could lose the answer.
 		_ = c.wire.CloseWrite()
 		_ = c.wire.SetReadDeadline(time.Now().Add(lingerTimeout))
@@ -295,7 +289,8 @@ func (c *conn) watch(in *bufio.Reader) (_ context.Context, stop func()) {
 const responseStart = "\x42\x00\x7B\x01"
 
 // probe fails if a client that sends no more does not wait for its answer either. Only writes show
-// that: the first one has the connection reset, and a later one fails.
+// that: the first one has the connection reset, and a later one fails. The answer of such a client
+// is split into records, but no other client's is.
 func (c *conn) probe(ctx context.Context) error {
 	_ = c.wire.SetWriteDeadline(time.Now().Add(writeTimeout)) // a failure shows in the write
 	for wait := watchAfter; c.probed < len(responseStart) && ctx.Err() == nil; wait *= 2 {
@@ -309,37 +304,6 @@ func (c *conn) probe(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func (c *conn) handshake() bool {
-	var hello *tls.ClientHelloInfo
-	ctx, cancel := context.WithTimeout(context.WithValue(c.life, helloKey{}, &hello), handshakeTimeout)
-	defer cancel()
-	if err := c.wire.HandshakeContext(ctx); err != nil {
-		if hello != nil || !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, net.ErrClosed) { // no probe
-			c.warn("handshake", "KMIP: a TLS handshake failed",
-				"client", c.wire.RemoteAddr().String(), "error", fmt.Sprintf("%.300s", err), "offered", offered(hello))
-		}
-		return false
-	}
-	state := c.wire.ConnectionState()
-	c.digest = sha256.Sum256(state.PeerCertificates[0].Raw)
-	c.client = pipeline.Client{Addr: c.wire.RemoteAddr().String(), Host: state.ServerName, TLS: &state}
-	return true
-}
-
-// offered names the versions and the first cipher suites of a client.
-func offered(hello *tls.ClientHelloInfo) (names []string) {
-	if hello == nil {
-		return nil
-	}
-	for _, v := range hello.SupportedVersions[:min(len(hello.SupportedVersions), 8)] {
-		names = append(names, tls.VersionName(v))
-	}
-	for _, suite := range hello.CipherSuites[:min(len(hello.CipherSuites), 64)] {
-		names = append(names, tls.CipherSuiteName(suite))
-	}
-	return names
 }
 
 // refused tells the operator of a certificate that is nobody's, since no audit log has it.

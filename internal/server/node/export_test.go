@@ -45,6 +45,9 @@ func (n *Node) LookAhead(ctx context.Context, c config.Events, nodes *operator.A
 // Drain makes the node say that it is stopping, or that it no longer is.
 func (n *Node) Drain(on bool) { n.draining.Store(on) }
 
+// CannotServe returns why KMIP's listeners would refuse connections.
+func (n *Node) CannotServe(ctx context.Context) []string { return n.cannotServe(ctx) }
+
 // Proxy serves keys to the external key stores of others.
 func (n *Node) Proxy() http.Handler { return n.proxy }
 

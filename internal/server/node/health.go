@@ -124,16 +124,24 @@ func (n *Node) unready(r *http.Request) ([]string, int) {
 	if len(reasons) > 0 && r.URL.Query().Get("draining") == "404" {
 		status = http.StatusNotFound
 	}
-	if err := n.starting.Load(); err != nil {
-		reasons, status = append(reasons, "starting: "+(*err).Error()), http.StatusServiceUnavailable
-	}
-	for _, c := range n.checks(r.Context()) {
-		// The disks of all nodes fill up at about the same time, and a load balancer without any node helps nobody.
-		if c.err != nil && !(c.serves && !n.others.fitterThan(n)) {
-			reasons, status = append(reasons, c.name+": "+c.err.Error()), http.StatusServiceUnavailable
-		}
+	if troubles := n.troubles(r.Context()); len(troubles) > 0 {
+		return append(reasons, troubles...), http.StatusServiceUnavailable
 	}
 	return reasons, status
+}
+
+// troubles returns why the node should get no requests even if it is not draining.
+func (n *Node) troubles(ctx context.Context) (reasons []string) {
+	if err := n.starting.Load(); err != nil {
+		reasons = append(reasons, "starting: "+(*err).Error())
+	}
+	for _, c := range n.checks(ctx) {
+		// The disks of all nodes fill up at about the same time, and a load balancer without any node helps nobody.
+		if c.err != nil && !(c.serves && !n.others.fitterThan(n)) {
+			reasons = append(reasons, c.name+": "+c.err.Error())
+		}
+	}
+	return reasons
 }
 
 func word(err error) string {

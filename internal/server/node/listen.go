@@ -56,6 +56,7 @@ type Listener struct {
 	net.Listener
 	server server
 	certs  *certificate // nil without TLS
+	gate   *gate        // nil unless it serves KMIP
 	ops    bool         // it serves health and metrics, not the API
 	// ended has why it ended, once it does; nil before it is started.
 	ended chan error
@@ -79,6 +80,9 @@ func (n *Node) OpenAddress(l config.Listener, h http.Handler) (*Listener, error)
 	if err != nil {
 		return nil, fmt.Errorf("listener %q: %w", l.Name, err)
 	}
+	if l.Serves == config.ServesKMIP {
+		ln = newGate(ln, l.Address, network.Listen, n.log.With("listener", l.Name))
+	}
 	var certs *certificate
 	if l.Issued {
 		names := clientNames(n.cfg, &l)
@@ -89,6 +93,7 @@ func (n *Node) OpenAddress(l config.Listener, h http.Handler) (*Listener, error)
 	if err != nil {
 		return nil, err
 	}
+	opened.gate, _ = ln.(*gate)
 	if !opened.ops {
 		opened.Listener = &spacedListener{opened.Listener, n.limits.ConnectionWait, n.serving.Done()}
 	}

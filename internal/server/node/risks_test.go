@@ -69,6 +69,10 @@ func TestRisksOfOneNode(t *testing.T) {
 			func(f *config.File) { f.Routes = []config.Route{{Host: "xks.invalid"}} },
 			[]string{"no_recovery_key", "no_recent_backup", "backup_not_shipped", "too_few_voters", "pin_beside_token", "plain_http", "open_route"},
 		},
+		"old clients": {
+			func(f *config.File) { f.Listeners = []config.Listener{{Name: "kmip", LegacyTLS: true}} },
+			[]string{"no_recovery_key", "no_recent_backup", "backup_not_shipped", "too_few_voters", "pin_beside_token", "legacy_tls"},
+		},
 		"remedied": {func(f *config.File) {
 			f.HSM.PINFile, f.HSM.PINEnv = "", "TRENT_TEST_PIN"
 			f.Listeners[0].TLSBefore = true

@@ -45,6 +45,8 @@ var riskTable = []risk{
 		"Seal the node with its TPM ('trent operator seal change'), or keep a copy of the PIN elsewhere and supply it from another file system."},
 	{"plain_http", ofNode, (*Node).plainHTTP,
 		"Remove plain_http from the listener, or set tls_terminated if TLS ends at a load balancer."},
+	{"legacy_tls", ofNode, (*Node).legacyTLS,
+		"Update the clients that need it. Then take tls_legacy out of the listener, and turn FIPS mode on again."},
 	{"open_route", ofNode, (*Node).openRoutes,
 		"Set accounts in the route block to those that may use it, on every node."},
 	{"guardrail_omits_secrets", ofRegion, (*Node).guardrailsOpenToSecrets,

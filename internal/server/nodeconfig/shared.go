@@ -29,6 +29,7 @@ var carried = map[string][]string{
 	"listener": {
 		"address", "tls_cert_file", "tls_key_file", "tls_min_version", "plain_http", "tls_names", "serves", "console", "endpoint_id", "vpc_id",
 		"endpoint_policy_file", "proxy_protocol", "trusted_proxies", "client_ca_file", "client_names", "tls_terminated", "console_regions",
+		"tls_legacy",
 	},
 	"listener.sign_in": {"issuer", "client_id", "role", "scope", "token_endpoint"},
 	"route":            {"address", "ca_file", "tls_cert_file", "tls_key_file", "service_name", "service_owner", "accounts"},
