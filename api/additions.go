@@ -12,7 +12,7 @@ import (
 // Additions returns the operations that AWS's API model does not have: for secrets, and for questions that AWS's operations cannot
 // answer well for many keys. They are called like the others. The caller must not change the slice.
 var Additions = sync.OnceValue(func() []*Operation {
-	return append(slices.Concat(secretOperations(), analysisOperations()),
+	return append(slices.Concat(secretOperations(), analysisOperations(), transitOperations()),
 		define(Row{
 			Name: "SearchKeys", Class: Read, Effects: effect.ReadsMetadata,
 			States:  keystate.Keyless,

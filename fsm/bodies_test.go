@@ -137,6 +137,7 @@ func goldenCommands() []Command {
 	)
 	bodies = append(bodies, goldenSecretBodies()...)
 	bodies = append(bodies, goldenBringBackBodies(key)...)
+	bodies = append(bodies, goldenMovedBodies(key)...)
 	bodies = append(bodies, goldenStoreBodies(key)...)
 	bodies = append(bodies, goldenClusterBodies(key)...)
 	bodies = append(bodies, &ConfirmAdmissions{})
@@ -188,6 +189,17 @@ var unset = map[string]bool{
 	"BringBackKey.Key.Materials.Expires":   true,
 	"BringBackMaterials.Materials.Expires": true,
 	"BringBackSecret.Secret.Serial":        true,
+
+	"AddMovedVersion.Material.Expires":     true,
+	"CreateMovedKey.Key.MultiRegion":       true,
+	"CreateMovedKey.Key.DeletionAt":        true,
+	"CreateMovedKey.Key.PendingWindowDays": true,
+	"CreateMovedKey.Key.OnDemandRotations": true,
+	"CreateMovedKey.Key.Current":           true,
+	"CreateMovedKey.Key.Set":               true,
+	"CreateMovedKey.Key.Store":             true,
+	"CreateMovedKey.Key.External":          true,
+	"CreateMovedKey.Key.Materials.Expires": true,
 
 	"CreateAliasedKey.Key.DeletionAt":        true,
 	"CreateAliasedKey.Key.PendingWindowDays": true,

@@ -125,7 +125,7 @@ func claimOf(body Body) claim {
 	}
 	switch c := body.(type) {
 	case *CreateStoreKey, *CreateClusterKey, *SetDescription, *TagKey, *CreateAlias, *CreateGrant, *CreateServiceGrant,
-		*CreateSecretGrant, *CreateAliasedKey, *BringBackKey, *BringBackSecret, *BringBackVersions:
+		*CreateSecretGrant, *CreateAliasedKey, *BringBackKey, *BringBackSecret, *BringBackVersions, *CreateMovedKey, *AddMovedVersion:
 		return withinLimits
 	case *PutSecrets:
 		return c.claim()

@@ -198,6 +198,8 @@ func commandRows() []commandRow {
 		command(applyBringBackMaterials, forgotten, since(LevelBringBack)),
 		command(applyBringBackSecret, forgotten, since(LevelBringBack)),
 		command(applyBringBackVersions, forgotten, since(LevelBringBack)),
+		command(applyCreateMovedKey, since(LevelMovedKeys)),
+		command(applyAddMovedVersion, since(LevelMovedKeys)),
 		command(applyBeginTracking, forgotten, since(LevelTracking)),
 		command(applyPutLogin, forgotten, since(LevelLogins)),
 		command(applyRenewLogin, forgotten, since(LevelLogins)),

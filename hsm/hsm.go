@@ -50,6 +50,8 @@ const (
 	HMAC384   KeyType = 4  // 48 bytes
 	HMAC512   KeyType = 5  // 64 bytes
 	AES256    KeyType = 6  // 256-bit AES key that other keys travel under
+	AES128    KeyType = 7  // of another key service, like AES256 with UseOpen
+	ChaCha20  KeyType = 8  // of another key service
 	RSA2048   KeyType = 10 // RSA, public exponent 65537
 	RSA3072   KeyType = 11
 	RSA4096   KeyType = 12
@@ -71,14 +73,16 @@ type Usage uint8
 
 // Usages. The numbers are stored in replicated state and are never reused.
 const (
-	UseDerive      Usage = 1 // Key.DeriveKey: symmetric encryption keys
-	UseMAC         Usage = 2 // Key.MAC
-	UseSign        Usage = 3 // Key.Sign, Key.Verify
-	UseDecrypt     Usage = 4 // Key.Encrypt, Key.Decrypt (RSA)
-	UseAgree       Usage = 5 // Key.Agree (ECDH)
-	UseUnwrap      Usage = 6 // Module.Import: RSA pairs that others wrap material for, and AES keys that they wrap it under
-	UseWrap        Usage = 7 // Module.ExportUnder: AES keys
-	UseEncapsulate Usage = 8 // Encapsulate, Decapsulate (ML-KEM)
+	UseDerive      Usage = 1  // Key.DeriveKey: symmetric encryption keys
+	UseMAC         Usage = 2  // Key.MAC
+	UseSign        Usage = 3  // Key.Sign, Key.Verify
+	UseDecrypt     Usage = 4  // Key.Encrypt, Key.Decrypt (RSA)
+	UseAgree       Usage = 5  // Key.Agree (ECDH)
+	UseUnwrap      Usage = 6  // Module.Import: RSA pairs that others wrap material for, and AES keys that they wrap it under
+	UseWrap        Usage = 7  // Module.ExportUnder: AES keys
+	UseEncapsulate Usage = 8  // Encapsulate, Decapsulate (ML-KEM)
+	UseOpen        Usage = 9  // Open: AES and ChaCha20 keys of another key service
+	UseOpenDerived Usage = 10 // Open, under a key that is derived for each context
 )
 
 // Algorithm is a signing or asymmetric encryption algorithm.
@@ -109,6 +113,8 @@ const (
 	KDFCounterSHA256 Algorithm = 50 // SP 800-108r1 counter mode, one block, HMAC-SHA-256
 	AESKWP           Algorithm = 60 // AES key wrap with padding (RFC 5649) of other keys
 	MLKEM            Algorithm = 70 // key encapsulation (FIPS 203), with the parameters of the key
+	AESGCM           Algorithm = 80 // decryption only
+	ChaCha20Poly1305 Algorithm = 81 // decryption only (RFC 8439)
 )
 
 // WrapMechanism is how a client or another module wrapped the material that is imported.

@@ -22,8 +22,10 @@ func (t KeyType) Asymmetric() bool { return t >= RSA2048 }
 // SecretSize returns the length of the raw bytes of symmetric, AES and HMAC keys; 0 for asymmetric ones.
 func (t KeyType) SecretSize() int {
 	switch t {
-	case Symmetric, HMAC256, AES256:
+	case Symmetric, HMAC256, AES256, ChaCha20:
 		return 32
+	case AES128:
+		return 16
 	case HMAC224:
 		return 28
 	case HMAC384:
@@ -49,7 +51,7 @@ func (t KeyType) ModulusBits() int {
 
 var keyTypeNames = map[KeyType]string{
 	Symmetric: "symmetric-256", HMAC224: "HMAC-224", HMAC256: "HMAC-256", HMAC384: "HMAC-384", HMAC512: "HMAC-512",
-	AES256:  "AES-256",
+	AES256: "AES-256", AES128: "AES-128", ChaCha20: "ChaCha20",
 	RSA2048: "RSA-2048", RSA3072: "RSA-3072", RSA4096: "RSA-4096",
 	P256: "P-256", P384: "P-384", P521: "P-521", Secp256k1: "secp256k1", Ed25519: "Ed25519",
 	MLDSA44: "ML-DSA-44", MLDSA65: "ML-DSA-65", MLDSA87: "ML-DSA-87",
@@ -58,7 +60,7 @@ var keyTypeNames = map[KeyType]string{
 
 var usageNames = map[Usage]string{
 	UseDerive: "derive", UseMAC: "mac", UseSign: "sign", UseDecrypt: "decrypt", UseAgree: "agree", UseUnwrap: "unwrap", UseWrap: "wrap",
-	UseEncapsulate: "encapsulate",
+	UseEncapsulate: "encapsulate", UseOpen: "open", UseOpenDerived: "open-derived",
 }
 
 var algorithmNames = map[Algorithm]string{
@@ -69,6 +71,7 @@ var algorithmNames = map[Algorithm]string{
 	RSAOAEPSHA1: "RSAES-OAEP-SHA-1", RSAOAEPSHA256: "RSAES-OAEP-SHA-256", ECDH: "ECDH",
 	HMACSHA224: "HMAC-SHA-224", HMACSHA256: "HMAC-SHA-256", HMACSHA384: "HMAC-SHA-384", HMACSHA512: "HMAC-SHA-512",
 	KDFCounterSHA256: "KDF-counter-HMAC-SHA-256", AESKWP: "AES-key-wrap-padded", MLKEM: "ML-KEM",
+	AESGCM: "AES-GCM", ChaCha20Poly1305: "ChaCha20-Poly1305",
 }
 
 var mechanismNames = map[WrapMechanism]string{

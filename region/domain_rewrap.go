@@ -102,7 +102,7 @@ func (s *Service) rewrapped(ctx context.Context, st *fsm.State, to *fsm.DomainKe
 	case fsm.RewrapKeyMaterial:
 		k := st.Key(item.Account, item.ID)
 		m := findMaterial(k, item.Material)
-		t, u, err := hsmUse(k)
+		t, u, err := materialUse(k, m)
 		if err != nil {
 			return nil, err
 		}

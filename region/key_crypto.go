@@ -59,6 +59,8 @@ type DecryptInput struct {
 	Recipient           *RecipientInfo                `wire:"Recipient"`
 	DryRun              shape.Opt[bool]               `wire:"DryRun"`
 	DryRunModifiers     []shape.DryRunModifierType    `wire:"DryRunModifiers"`
+
+	moved *MovedCiphertext `wire:"-"` // see WithMoved
 }
 
 // ignoreCiphertext recognizes a dry run that checks only the permission, because the request says so, or because it names a key and has no
@@ -70,7 +72,7 @@ func ignoreCiphertext(dryRun shape.Opt[bool], modifiers []shape.DryRunModifierTy
 // Check implements Checker.
 func (in *DecryptInput) Check() error {
 	return checkSource("KeyId", in.CiphertextBlob, in.KeyID, in.EncryptionAlgorithm, in.EncryptionContext,
-		ignoreCiphertext(in.DryRun, in.DryRunModifiers, in.CiphertextBlob, in.KeyID))
+		in.moved != nil || ignoreCiphertext(in.DryRun, in.DryRunModifiers, in.CiphertextBlob, in.KeyID))
 }
 
 // checkSource checks the rules for what is decrypted, for Decrypt and the source of ReEncrypt.
@@ -94,7 +96,7 @@ func (in *DecryptInput) Resolve(r *Resolver) error {
 		return err
 	}
 	cond := Conditions{EncryptionContext: in.EncryptionContext, EncryptionAlgorithm: string(in.EncryptionAlgorithm), Recipient: recipient}
-	if ignoreCiphertext(in.DryRun, in.DryRunModifiers, in.CiphertextBlob, in.KeyID) {
+	if in.moved != nil || ignoreCiphertext(in.DryRun, in.DryRunModifiers, in.CiphertextBlob, in.KeyID) {
 		return r.Key(in.KeyID.Value, cond)
 	}
 	t, err := r.source(in.CiphertextBlob, in.KeyID, in.EncryptionAlgorithm)
@@ -167,7 +169,7 @@ func (s *Service) Decrypt(ctx context.Context, c *Call, in *DecryptInput) (*Decr
 	if ignoreCiphertext(in.DryRun, in.DryRunModifiers, in.CiphertextBlob, in.KeyID) {
 		return nil, nil
 	}
-	pt, m, err := s.decrypt(ctx, c, k, in.EncryptionAlgorithm, in.EncryptionContext, in.CiphertextBlob)
+	pt, m, err := s.decrypt(ctx, c, k, in.EncryptionAlgorithm, in.EncryptionContext, in.CiphertextBlob, in.moved)
 	if err != nil {
 		return nil, err
 	}
@@ -195,12 +197,14 @@ type ReEncryptInput struct {
 	GrantTokens                    `wire:",inline"`
 	DryRun                         shape.Opt[bool]            `wire:"DryRun"`
 	DryRunModifiers                []shape.DryRunModifierType `wire:"DryRunModifiers"`
+
+	moved *MovedCiphertext `wire:"-"` // see WithMoved
 }
 
 // Check implements Checker.
 func (in *ReEncryptInput) Check() error {
 	return checkSource("SourceKeyId", in.CiphertextBlob, in.SourceKeyID, in.SourceEncryptionAlgorithm,
-		in.SourceEncryptionContext, ignoreCiphertext(in.DryRun, in.DryRunModifiers, in.CiphertextBlob, in.SourceKeyID))
+		in.SourceEncryptionContext, in.moved != nil || ignoreCiphertext(in.DryRun, in.DryRunModifiers, in.CiphertextBlob, in.SourceKeyID))
 }
 
 // Resolve needs kms:ReEncryptFrom on the source key and kms:ReEncryptTo on the destination key, each with its own side's values.
@@ -227,7 +231,7 @@ func (in *ReEncryptInput) Resolve(r *Resolver) error {
 }
 
 func (in *ReEncryptInput) resolveSource(r *Resolver) (Target, error) {
-	if ignoreCiphertext(in.DryRun, in.DryRunModifiers, in.CiphertextBlob, in.SourceKeyID) {
+	if in.moved != nil || ignoreCiphertext(in.DryRun, in.DryRunModifiers, in.CiphertextBlob, in.SourceKeyID) {
 		return r.Find(in.SourceKeyID.Value)
 	}
 	return r.source(in.CiphertextBlob, in.SourceKeyID, in.SourceEncryptionAlgorithm)
@@ -250,7 +254,7 @@ func (s *Service) ReEncrypt(ctx context.Context, c *Call, in *ReEncryptInput) (*
 	if ignoreCiphertext(in.DryRun, in.DryRunModifiers, in.CiphertextBlob, in.SourceKeyID) {
 		return nil, nil
 	}
-	pt, fromMaterial, err := s.decrypt(ctx, c, from, in.SourceEncryptionAlgorithm, in.SourceEncryptionContext, in.CiphertextBlob)
+	pt, fromMaterial, err := s.decrypt(ctx, c, from, in.SourceEncryptionAlgorithm, in.SourceEncryptionContext, in.CiphertextBlob, in.moved)
 	if err != nil {
 		return nil, err
 	}
@@ -327,10 +331,13 @@ func header(k *fsm.Key, m *fsm.Material) (envelope.Header, error) {
 
 // decrypt opens a ciphertext that Resolve found to be k's.
 func (s *Service) decrypt(ctx context.Context, c *Call, k *fsm.Key, alg shape.EncryptionAlgorithmSpec, ec shape.EncryptionContext,
-	blob []byte) (pt shape.Secret, m *fsm.Material, err error) {
+	blob []byte, moved *MovedCiphertext) (pt shape.Secret, m *fsm.Material, err error) {
 	spec := shape.KeySpec(k.Spec)
 	if err := keyspec.CheckEncryption(spec, alg); err != nil {
 		return pt, nil, err
+	}
+	if moved != nil {
+		return s.openMoved(ctx, c, k, moved)
 	}
 	if spec != shape.KeySpecSymmetricDefault {
 		m = current(k)

@@ -52,25 +52,32 @@ func (s *Service) GetParametersForImport(ctx context.Context, c *Call, in *GetPa
 	if err := s.checkImport(k, in.WrappingAlgorithm); err != nil {
 		return nil, err
 	}
+	t := &importToken{Algorithm: in.WrappingAlgorithm, KeySpec: in.WrappingKeySpec, Account: k.Account, KeyID: k.ID}
+	if err := s.issueToken(ctx, c, t); err != nil {
+		return nil, err
+	}
+	return &GetParametersForImportOutput{
+		KeyID: c.Targets[0].ARN, ImportToken: t.encode(), PublicKey: shape.NewSecret(t.Public), ParametersValidTo: Millis(t.ValidTo),
+	}, nil
+}
+
+// issueToken completes a token that names algorithm, key spec, account and key.
+func (s *Service) issueToken(ctx context.Context, c *Call, t *importToken) error {
 	d := c.State.ActiveDomainKey()
 	if d == nil {
-		return nil, fault.Unavailable(errors.New("the region has no domain key"))
+		return fault.Unavailable(errors.New("the region has no domain key"))
 	}
-	t := importToken{
-		Domain: d.Version, ValidTo: c.Now.Add(importLife).UnixMilli(), Algorithm: in.WrappingAlgorithm, KeySpec: in.WrappingKeySpec,
-		Account: k.Account, KeyID: k.ID, Region: s.cfg.Region,
-	}
-	kind := keyspec.HSMWrappingKey(in.WrappingKeySpec)
+	t.Domain, t.Region = d.Version, s.cfg.Region
+	t.ValidTo = c.Now.Add(importLife).UnixMilli()
+	kind := keyspec.HSMWrappingKey(t.KeySpec)
 	w, err := generating(ctx, c, kind, func(ctx context.Context) (hsm.Wrapped, error) {
 		return s.cfg.HSM.Generate(ctx, hsm.DomainID(d.ID), kind, hsm.UseUnwrap, t.binding())
 	}, func(hsm.Wrapped) {})
 	if err != nil {
-		return nil, hsmFault(err)
+		return hsmFault(err)
 	}
 	t.Public, t.Blob = w.Public, w.Blob
-	return &GetParametersForImportOutput{
-		KeyID: c.Targets[0].ARN, ImportToken: t.encode(), PublicKey: shape.NewSecret(w.Public), ParametersValidTo: Millis(t.ValidTo),
-	}, nil
+	return nil
 }
 
 // checkImport refuses what the HSM cannot unwrap, before the client wraps anything for it.
@@ -204,6 +211,12 @@ func (s *Service) openToken(k *fsm.Key, token []byte, now time.Time) (*importTok
 // unwrapImport brings the material into the HSM and returns it wrapped, with its id. The id is part of the binding, but only
 // known once the material is in the HSM. So it is unwrapped twice, the first time with a binding that the state never accepts.
 func (s *Service) unwrapImport(ctx context.Context, c *Call, k *fsm.Key, t *importToken, encrypted []byte) (*fsm.Material, error) {
+	return s.unwrapAs(ctx, c, k, t, encrypted, 0, func(fingerprint []byte) []byte { return fingerprint })
+}
+
+// unwrapAs is unwrapImport for material that may have a cipher of Vault. idOf makes its id.
+func (s *Service) unwrapAs(ctx context.Context, c *Call, k *fsm.Key, t *importToken, encrypted []byte, cipher fsm.MovedCipher,
+	idOf func(fingerprint []byte) []byte) (*fsm.Material, error) {
 	td, d := c.State.DomainKey(t.Domain), c.State.ActiveDomainKey()
 	if td == nil || d == nil {
 		return nil, fault.InvalidImportToken()
@@ -219,7 +232,7 @@ func (s *Service) unwrapImport(ctx context.Context, c *Call, k *fsm.Key, t *impo
 		return nil, hsmFault(err)
 	}
 	defer wrapping.Destroy()
-	use, usage, err := hsmUse(k)
+	use, usage, err := cipherUse(k, cipher)
 	if err != nil {
 		return nil, err
 	}
@@ -232,6 +245,7 @@ func (s *Service) unwrapImport(ctx context.Context, c *Call, k *fsm.Key, t *impo
 	if err != nil {
 		return nil, err
 	}
+	id = idOf(id)
 	if w, err = s.importAs(ctx, wrapping, t, encrypted, d, use, usage, binding(k, id)); err != nil {
 		return nil, err
 	}
@@ -273,6 +287,7 @@ func (s *Service) fingerprint(ctx context.Context, m hsm.Material, k *fsm.Key) (
 		sum := sha256.Sum256(tag)
 		return sum[:], hsmFault(err)
 	}
+	// A moved encryption key has no public key, and is recognized by its number alone.
 	sum := sha256.Sum256(append(input, m.Public...))
 	return sum[:], nil
 }

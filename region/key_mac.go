@@ -36,7 +36,7 @@ type GenerateMacOutput struct {
 // GenerateMac computes an HMAC inside the HSM.
 func (s *Service) GenerateMac(ctx context.Context, c *Call, in *GenerateMacInput) (*GenerateMacOutput, error) {
 	k := c.Key()
-	mac, err := s.mac(ctx, c, k, in.MacAlgorithm, in.Message.Bytes())
+	mac, err := s.mac(ctx, c, k, 0, in.MacAlgorithm, in.Message.Bytes())
 	if err != nil {
 		return nil, err
 	}
@@ -44,11 +44,15 @@ func (s *Service) GenerateMac(ctx context.Context, c *Call, in *GenerateMacInput
 	return &GenerateMacOutput{Mac: mac, MacAlgorithm: in.MacAlgorithm, KeyID: c.Targets[0].ARN}, nil
 }
 
-func (s *Service) mac(ctx context.Context, c *Call, k *fsm.Key, alg shape.MacAlgorithmSpec, message []byte) (mac []byte, err error) {
+func (s *Service) mac(ctx context.Context, c *Call, k *fsm.Key, version int32, alg shape.MacAlgorithmSpec, message []byte) (mac []byte, err error) {
 	if err := keyspec.CheckMAC(shape.KeySpec(k.Spec), alg); err != nil {
 		return nil, err
 	}
-	err = s.withKey(ctx, c.State, k, current(k), func(key hsm.Key) error {
+	m, err := versionOf(k, version)
+	if err != nil {
+		return nil, err
+	}
+	err = s.withKey(ctx, c.State, k, m, func(key hsm.Key) error {
 		mac, err = key.MAC(ctx, message)
 		return hsmFault(err)
 	})
@@ -63,6 +67,8 @@ type VerifyMacInput struct {
 	Mac          shape.Blob             `wire:"Mac,required" is:"CiphertextType"`
 	GrantTokens  `wire:",inline"`
 	DryRun       shape.Opt[bool] `wire:"DryRun"`
+
+	version int32 `wire:"-"` // see WithVersion
 }
 
 // Resolve implements Input.
@@ -80,7 +86,7 @@ type VerifyMacOutput struct {
 // VerifyMac computes the HMAC again and compares in constant time; a bad one is KMSInvalidMacException.
 func (s *Service) VerifyMac(ctx context.Context, c *Call, in *VerifyMacInput) (*VerifyMacOutput, error) {
 	k := c.Key()
-	mac, err := s.mac(ctx, c, k, in.MacAlgorithm, in.Message.Bytes())
+	mac, err := s.mac(ctx, c, k, in.version, in.MacAlgorithm, in.Message.Bytes())
 	if err != nil {
 		return nil, err
 	}

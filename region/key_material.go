@@ -127,7 +127,7 @@ func wrappedMaterial(st *fsm.State, k *fsm.Key, m *fsm.Material) (hsm.Material, 
 	if d == nil {
 		return hsm.Material{}, fmt.Errorf("%w: key %s: material is wrapped under domain key version %d, which the region does not have", hsm.ErrNoDomain, k.ID, m.Domain)
 	}
-	t, u, err := hsmUse(k)
+	t, u, err := materialUse(k, m)
 	return hsm.Material{
 		Domain: hsm.DomainID(d.ID), Type: t, Usage: u,
 		Binding: binding(k, m.ID), Wrapped: hsm.Wrapped{Blob: m.Blob, Public: []byte(m.Public)},

@@ -44,7 +44,7 @@ func TestRefusalsOfKeyOperations(t *testing.T) {
 	repeat := altered(c, func(c *Call) { c.Objects, c.Targets = []string{gone}, nil })
 	resolve := func(in Input) error { return in.Resolve(new(s.NewResolver(l.call(), "", true, true))) }
 	decrypt := func(m ...fsm.Material) error {
-		return third(s.decrypt(ctx, c, altered(k, func(k *fsm.Key) { k.Materials = m }), symmetric, ec, blob))
+		return third(s.decrypt(ctx, c, altered(k, func(k *fsm.Key) { k.Materials = m }), symmetric, ec, blob, nil))
 	}
 	rotations := func(after string) error {
 		marker := pageScope{"ListKeyRotations", labAccount, k.ID + string(shape.IncludeRotationsOnly)}.seal(after)
@@ -91,11 +91,11 @@ func TestRefusalsOfKeyOperations(t *testing.T) {
 			third(s.PlanReplica(c, &Question{Account: labAccount, Spec: "NEW"})), s.takeIn(ctx, nil, nil, nil, &multiregion.Item{Spec: "NEW"}).Err,
 		},
 		"key " + k.ID + ":": {
-			third(s.encrypt(ctx, c, damaged, symmetric, ec, blob)), third(s.decrypt(ctx, c, damaged, symmetric, ec, blob)), only(s.ServedEncrypt(ctx, st, damaged, nil, blob, false)),
+			third(s.encrypt(ctx, c, damaged, symmetric, ec, blob)), third(s.decrypt(ctx, c, damaged, symmetric, ec, blob, nil)), only(s.ServedEncrypt(ctx, st, damaged, nil, blob, false)),
 			only(s.sealOuter(ctx, c, damaged, current(k), ec, blob)),
 		},
 		fault.InvalidKeyUsageException: {
-			third(s.decrypt(ctx, c, k, shape.EncryptionAlgorithmOAEPSHA256, ec, blob)), only(s.Encapsulate(ctx, c, &EncapsulateInput{})), only(s.Decapsulate(ctx, c, &DecapsulateInput{})),
+			third(s.decrypt(ctx, c, k, shape.EncryptionAlgorithmOAEPSHA256, ec, blob, nil)), only(s.Encapsulate(ctx, c, &EncapsulateInput{})), only(s.Decapsulate(ctx, c, &DecapsulateInput{})),
 			only(s.DeriveSharedSecret(ctx, c, &DeriveSharedSecretInput{})),
 		},
 		fault.ValidationException: {
@@ -153,6 +153,8 @@ func TestRefusalsOfKeyOperations(t *testing.T) {
 	s.cfg.HSM = l.hsm
 	l.nodes(2)
 	l.is(only(s.CreateKey(ctx, l.call(), &CreateKeyInput{KeySpec: shape.Some[shape.KeySpec]("ML_KEM_768"), Origin: shape.OriginExternal})), fault.UnsupportedKeySpec("ML_KEM_768").Error())
+	l.is(only(s.CheckTransitKey(ctx, l.call(), &CheckTransitKeyInput{})), "once all nodes")
+	l.is(only(s.ImportTransitVersion(ctx, l.call(), &ImportTransitVersionInput{})), "once all nodes")
 	l.is(s.SetResourceQuota(ctx, "KMS keys", accountKeys(l.State(), labAccount)), nil)
 	l.is(third(s.PlanReplica(l.call(), replica)), fault.LimitExceededException)
 }

@@ -227,7 +227,8 @@ func (s *Service) ListKeyRotations(_ context.Context, c *Call, in *ListKeyRotati
 	}
 	var listed []int
 	for i := first; i < len(k.Materials); i++ {
-		if include == shape.IncludeAllKeyMaterial || k.Materials[i].RotatedAt != 0 {
+		moved, _ := k.Materials[i].Moved() // only Vault's API uses such a version
+		if moved == 0 && (include == shape.IncludeAllKeyMaterial || k.Materials[i].RotatedAt != 0) {
 			listed = append(listed, i)
 		}
 	}

@@ -79,6 +79,10 @@ type VerifyInput struct {
 	SigningAlgorithm shape.SigningAlgorithmSpec `wire:"SigningAlgorithm,required"`
 	GrantTokens      `wire:",inline"`
 	DryRun           shape.Opt[bool] `wire:"DryRun"`
+
+	// version and saltLength: see WithVersion.
+	version    int32          `wire:"-"`
+	saltLength shape.Opt[int] `wire:"-"`
 }
 
 // Resolve implements Input.
@@ -100,8 +104,12 @@ func (s *Service) Verify(ctx context.Context, c *Call, in *VerifyInput) (*Verify
 	if err != nil {
 		return nil, err
 	}
-	err = s.withKey(ctx, c.State, k, current(k), func(key hsm.Key) error {
-		ok, err := key.Verify(ctx, alg, data, in.Signature)
+	m, err := versionOf(k, in.version)
+	if err != nil {
+		return nil, err
+	}
+	err = s.withKey(ctx, c.State, k, m, func(key hsm.Key) error {
+		ok, err := in.verify(ctx, key, alg, data)
 		if err == nil && !ok {
 			return fault.InvalidSignature()
 		}
@@ -112,6 +120,13 @@ func (s *Service) Verify(ctx context.Context, c *Call, in *VerifyInput) (*Verify
 	}
 	s.used(c, k)
 	return &VerifyOutput{KeyID: c.Targets[0].ARN, SignatureValid: true, SigningAlgorithm: in.SigningAlgorithm}, nil
+}
+
+func (in *VerifyInput) verify(ctx context.Context, key hsm.Key, alg hsm.Algorithm, data []byte) (bool, error) {
+	if n, given := in.saltLength.Get(); given && n != alg.DigestSize() {
+		return hsm.VerifyPSS(ctx, key, alg, data, in.Signature, n)
+	}
+	return key.Verify(ctx, alg, data, in.Signature)
 }
 
 // GetPublicKeyInput names an asymmetric key.

@@ -176,8 +176,10 @@ func (s *Service) TakesShared(st *fsm.State) bool {
 	}
 	caps := s.cfg.HSM.Capabilities()
 	alone, under := caps.Import[hsm.WrapMechanism(accepted[0])], caps.Import[hsm.WrapAESKWP]
-	return caps.Can(hsm.AES256, hsm.UseUnwrap) && slices.Contains(alone, hsm.AES256) &&
-		!slices.ContainsFunc(alone, func(t hsm.KeyType) bool { return t != hsm.AES256 && !slices.Contains(under, t) })
+	onlyAlone := func(t hsm.KeyType) bool {
+		return t != hsm.AES256 && !caps.Can(t, hsm.UseOpen) && !slices.Contains(under, t) // moved keys stay in their region
+	}
+	return caps.Can(hsm.AES256, hsm.UseUnwrap) && slices.Contains(alone, hsm.AES256) && !slices.ContainsFunc(alone, onlyAlone)
 }
 
 // TakeIn implements multiregion.Materials. The signature is checked before the HSM sees anything of the bundle.

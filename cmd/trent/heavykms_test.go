@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/aes"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
@@ -9,6 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/trentkms/trent/hsm/kwp"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // members are the members of a KMS input.
@@ -162,6 +166,16 @@ var heavyKMS = map[string]heavy{
 		_, in := l.material()
 		return in
 	}},
+	"GetParametersForTransitImport": {body: func(*heavyLab) string { return "{}" }},
+	"ImportTransitVersion":          {body: func(l *heavyLab) string { return jsonOf(l.transitVersion()) }},
+	"CheckTransitKey": {body: func(l *heavyLab) string {
+		in := l.transitVersion()
+		for n := range 20 {
+			in["VersionNumber"] = n + 1
+			l.must("kms", "ImportTransitVersion", jsonOf(in))
+		}
+		return jsonOf(in)
+	}},
 	"ListAliases":         {body: func(*heavyLab) string { return jsonOf(members{"Limit": 100}) }},
 	"ListGrants":          {body: on("Limit", 100)},
 	"ListKeyPolicies":     {body: on("Limit", 1000)},
@@ -239,6 +253,19 @@ func (l *heavyLab) material() (key, in string) {
 		l.T.Fatal(err)
 	}
 	return key, l.about(key, "ImportToken", output[[]byte](got, "ImportToken"), "EncryptedKeyMaterial", wrapped, "ExpirationModel", "KEY_MATERIAL_DOES_NOT_EXPIRE")
+}
+
+// transitVersion is the input that makes a new key with a version of Vault.
+func (l *heavyLab) transitVersion() members {
+	got := l.must("kms", "GetParametersForTransitImport", "{}")
+	public := testutil.Must(x509.ParsePKIXPublicKey(output[[]byte](got, "PublicKey")))(l.T)
+	key := make([]byte, 32)
+	head := testutil.Must(rsa.EncryptOAEP(sha256.New(), rand.Reader, public.(*rsa.PublicKey), key, nil))(l.T)
+	tail := testutil.Must(kwp.Wrap(testutil.Must(aes.NewCipher(key))(l.T), key))(l.T)
+	return members{
+		"AliasName": "alias/" + rand.Text(), "KeySpec": "SYMMETRIC_DEFAULT", "Cipher": "aes256-gcm96", "Tags": kmsTags()[:16],
+		"ImportToken": output[[]byte](got, "ImportToken"), "EncryptedKeyMaterial": append(head, tail...),
+	}
 }
 
 // misspelt is a public key policy that is full of actions that do not exist.

@@ -14,17 +14,25 @@ func (s *suite) cleanupContext() context.Context { return context.WithoutCancel(
 var allTypes = []hsm.KeyType{
 	hsm.Symmetric, hsm.HMAC224, hsm.HMAC256, hsm.HMAC384, hsm.HMAC512, hsm.AES256, hsm.RSA2048, hsm.RSA3072, hsm.RSA4096,
 	hsm.P256, hsm.P384, hsm.P521, hsm.Secp256k1, hsm.Ed25519, hsm.MLDSA44, hsm.MLDSA65, hsm.MLDSA87,
-	hsm.MLKEM512, hsm.MLKEM768, hsm.MLKEM1024,
+	hsm.MLKEM512, hsm.MLKEM768, hsm.MLKEM1024, hsm.AES128, hsm.ChaCha20,
 }
 
-var allUsages = []hsm.Usage{hsm.UseDerive, hsm.UseMAC, hsm.UseSign, hsm.UseDecrypt, hsm.UseAgree, hsm.UseUnwrap, hsm.UseWrap, hsm.UseEncapsulate}
+var allUsages = []hsm.Usage{
+	hsm.UseDerive, hsm.UseMAC, hsm.UseSign, hsm.UseDecrypt, hsm.UseAgree, hsm.UseUnwrap, hsm.UseWrap, hsm.UseEncapsulate,
+	hsm.UseOpen, hsm.UseOpenDerived,
+}
 
 // possible returns the algorithms that a type and usage can have at all; none if they do not go together.
 func possible(t hsm.KeyType, u hsm.Usage) []hsm.Algorithm {
 	rsa := t.ModulusBits() != 0
 	nist := t == hsm.P256 || t == hsm.P384 || t == hsm.P521
 	mldsa := t == hsm.MLDSA44 || t == hsm.MLDSA65 || t == hsm.MLDSA87
+	opens := u == hsm.UseOpen || u == hsm.UseOpenDerived
 	switch {
+	case opens && (t == hsm.AES128 || t == hsm.AES256):
+		return []hsm.Algorithm{hsm.AESGCM}
+	case opens && t == hsm.ChaCha20:
+		return []hsm.Algorithm{hsm.ChaCha20Poly1305}
 	case t == hsm.Symmetric && u == hsm.UseDerive:
 		return []hsm.Algorithm{hsm.KDFCounterSHA256}
 	case t == hsm.HMAC224 && u == hsm.UseMAC:

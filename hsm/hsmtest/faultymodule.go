@@ -163,6 +163,14 @@ func (k *faultyKey) Decapsulate(ctx context.Context, ciphertext []byte) ([]byte,
 	return try(ctx, k.f, "Key.Decapsulate", func() ([]byte, error) { return hsm.Decapsulate(ctx, k.inner, ciphertext) }, nil)
 }
 
+func (k *faultyKey) Open(ctx context.Context, info, ciphertext, associatedData []byte) ([]byte, error) {
+	return try(ctx, k.f, "Key.Open", func() ([]byte, error) { return hsm.Open(ctx, k.inner, info, ciphertext, associatedData) }, nil)
+}
+
+func (k *faultyKey) VerifyPSS(ctx context.Context, alg hsm.Algorithm, digest, sig []byte, saltLength int) (bool, error) {
+	return try(ctx, k.f, "Key.Verify", func() (bool, error) { return hsm.VerifyPSS(ctx, k.inner, alg, digest, sig, saltLength) }, nil)
+}
+
 func (k *faultyKey) Destroy() {
 	k.f.mu.Lock()
 	k.f.calls["Key.Destroy"]++

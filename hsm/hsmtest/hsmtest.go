@@ -102,6 +102,8 @@ var suiteTests = []struct {
 	{"Encrypt", testEncrypt},
 	{"Agree", testAgree},
 	{"Encapsulate", testEncapsulate},
+	{"Open", testOpen},
+	{"VerifyPSS", testVerifyPSS},
 	{"Fresh", testFresh},
 	{"Import", testImport},
 	{"ImportOpenSSL", testImportOpenSSL},

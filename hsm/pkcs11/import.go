@@ -245,7 +245,7 @@ func (j *importing) checkSecret(o pkcs11.ObjectHandle) error {
 	if len(kwp) != (j.t.SecretSize()+7)/8*8+8 || n != 0 && n != j.t.SecretSize() {
 		return wrong("not %d bytes", j.t.SecretSize())
 	}
-	if n != 0 || j.t == hsm.AES256 {
+	if n != 0 || isAES(j.t) {
 		return nil // an AES key of 25 to 32 bytes has 32
 	}
 	if _, err = j.sign(macMechanisms[j.t], o, []byte("length")); isCode(err, pkcs11.CKR_KEY_SIZE_RANGE) {

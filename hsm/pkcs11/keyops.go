@@ -74,10 +74,15 @@ func (k *key) Sign(ctx context.Context, alg hsm.Algorithm, in []byte) ([]byte, e
 // Verify verifies in the token. Signatures that cannot be right are false before the token sees them, since tokens
 // answer some of them with errors that may mean anything.
 func (k *key) Verify(ctx context.Context, alg hsm.Algorithm, in, sig []byte) (bool, error) {
+	return k.verify(ctx, alg, schemes[alg], in, sig)
+}
+
+// verify is Verify with the mechanism of s.
+func (k *key) verify(ctx context.Context, alg hsm.Algorithm, s *scheme, in, sig []byte) (bool, error) {
 	if k.mat.Usage != hsm.UseSign {
 		return false, unsupported("the key is for %v, not for verifying", k.mat.Usage)
 	}
-	s, input, err := k.scheme(alg, in)
+	_, input, err := k.scheme(alg, in)
 	if err != nil {
 		return false, err
 	}

@@ -124,7 +124,7 @@ func (t *trial) run() error {
 	if err := t.tryKeyWrap(); err != nil {
 		return err
 	}
-	for _, try := range []func() error{t.trySecrets, t.tryAES, t.tryTrusted, t.tryRSA, t.tryCurves, t.tryEd25519, t.tryMLDSA} {
+	for _, try := range []func() error{t.trySecrets, t.tryAES, t.tryTrusted, t.tryRSA, t.tryCurves, t.tryEd25519, t.tryMLDSA, t.tryGCM} {
 		if err := try(); err != nil {
 			return err
 		}
@@ -308,7 +308,7 @@ func (t *trial) tryExactWrap() error {
 // trySecrets tries symmetric and HMAC keys.
 func (t *trial) trySecrets() error {
 	for _, kt := range keyTypes {
-		if forms[kt].kind != kindSecret || kt == hsm.AES256 {
+		if forms[kt].kind != kindSecret || isAES(kt) {
 			continue
 		}
 		if err := t.trySecret(kt); err != nil {

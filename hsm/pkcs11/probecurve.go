@@ -269,7 +269,7 @@ func (t *trial) concludeImports() {
 			}
 			way := t.p.route(m, kt, t.findsPublic[kt] || forms[kt].kind == kindRSA)
 			if way == routeNone {
-				if _, hybrid, _ := importParts(m); hybrid || m == hsm.WrapAESKWP && kt != hsm.AES256 || forms[kt].kind != kindRSA && kt != hsm.AES256 {
+				if _, hybrid, _ := importParts(m); hybrid || m == hsm.WrapAESKWP && !isAES(kt) || forms[kt].kind != kindRSA && !isAES(kt) {
 					lacking = append(lacking, kt.String())
 				}
 				continue

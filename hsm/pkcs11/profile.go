@@ -65,7 +65,7 @@ func importParts(m hsm.WrapMechanism) (h oaepHash, hybrid, ok bool) {
 // knowsLength reports whether the exact length of an unwrapped secret can be determined. If the token does not report it, key wrap gives an
 // upper bound in steps of 8 bytes, and HMAC the lower one. For AES keys, key wrap alone determines it.
 func (p *profile) knowsLength(t hsm.KeyType) bool {
-	return p.tellsLength || t == hsm.AES256 || p.refusesShort[t] && t.SecretSize()%8 == 0
+	return p.tellsLength || isAES(t) || p.refusesShort[t] && t.SecretSize()%8 == 0
 }
 
 // route chooses the route for a mechanism and type. Routes that keep everything in the token come first. findsPublic says that the public
@@ -79,11 +79,11 @@ func (p *profile) route(m hsm.WrapMechanism, t hsm.KeyType, findsPublic bool) ro
 	}
 	switch {
 	case m == hsm.WrapAESKWP:
-		if f.kind != kindMLDSA && t != hsm.AES256 && inToken && p.caps.Can(hsm.AES256, hsm.UseUnwrap) {
+		if f.kind != kindMLDSA && !isAES(t) && inToken && p.caps.Can(hsm.AES256, hsm.UseUnwrap) {
 			return routeUnder
 		}
 		return routeNone
-	case f.kind == kindMLDSA, f.kind == kindRSA && !hybrid, t == hsm.AES256 && !hybrid:
+	case f.kind == kindMLDSA, f.kind == kindRSA && !hybrid, isAES(t) && !hybrid:
 		return routeNone // KMS has no import of such keys
 	case !p.hostHash(h):
 		return routeNone

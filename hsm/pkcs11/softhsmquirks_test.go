@@ -27,7 +27,7 @@ func TestSoftHSMCapabilities(t *testing.T) {
 	secrets := []hsm.KeyType{hsm.Symmetric, hsm.HMAC256, hsm.HMAC384, hsm.HMAC512}
 	allSecrets := []hsm.KeyType{hsm.Symmetric, hsm.HMAC224, hsm.HMAC256, hsm.HMAC384, hsm.HMAC512}
 	curves := []hsm.KeyType{hsm.P256, hsm.P384, hsm.P521, hsm.Secp256k1}
-	aes := []hsm.KeyType{hsm.AES256}
+	aes := []hsm.KeyType{hsm.AES256, hsm.AES128}
 	rsas := []hsm.KeyType{hsm.RSA2048, hsm.RSA3072, hsm.RSA4096}
 	for _, host := range []bool{false, true} {
 		cfg := r.newToken()
@@ -62,6 +62,7 @@ func TestSoftHSMCapabilities(t *testing.T) {
 			alg hsm.Algorithm
 		}{
 			{hsm.Symmetric, hsm.UseDerive, hsm.KDFCounterSHA256}, {hsm.AES256, hsm.UseWrap, hsm.AESKWP}, {hsm.AES256, hsm.UseUnwrap, hsm.AESKWP},
+			{hsm.AES128, hsm.UseOpen, hsm.AESGCM}, {hsm.AES256, hsm.UseOpen, hsm.AESGCM},
 			{hsm.HMAC224, hsm.UseMAC, hsm.HMACSHA224}, {hsm.HMAC256, hsm.UseMAC, hsm.HMACSHA256}, {hsm.HMAC384, hsm.UseMAC, hsm.HMACSHA384}, {hsm.HMAC512, hsm.UseMAC, hsm.HMACSHA512},
 			{hsm.P256, hsm.UseSign, hsm.ECDSASHA256}, {hsm.P384, hsm.UseSign, hsm.ECDSASHA384}, {hsm.P521, hsm.UseSign, hsm.ECDSASHA512},
 			{hsm.Secp256k1, hsm.UseSign, hsm.ECDSASHA256}, {hsm.P256, hsm.UseAgree, hsm.ECDH}, {hsm.P384, hsm.UseAgree, hsm.ECDH}, {hsm.P521, hsm.UseAgree, hsm.ECDH},
@@ -70,7 +71,7 @@ func TestSoftHSMCapabilities(t *testing.T) {
 				t.Errorf("%v for %v: %v", use.t, use.u, got)
 			}
 		}
-		if len(caps.Keys) != 14+3*3 {
+		if len(caps.Keys) != 16+3*3 {
 			t.Errorf("%d uses are claimed: %v", len(caps.Keys), caps.Keys) // neither Ed25519 nor ML-DSA
 		}
 		for mechanism, want := range map[hsm.WrapMechanism][]hsm.KeyType{

@@ -85,6 +85,9 @@ func TestSoftokenConformance(t *testing.T) {
 	t.Run("Keys", func(t *testing.T) {
 		caps := open(t).Capabilities()
 		for _, what := range caps.Missing {
+			if strings.HasPrefix(what, "derived and ChaCha20") { // no token has them
+				continue
+			}
 			if !strings.HasPrefix(what, "secp256k1") && !strings.HasPrefix(what, "Ed25519") && !strings.HasPrefix(what, "ML-DSA") {
 				t.Errorf("missing: %s; want only secp256k1, Ed25519 and ML-DSA", what)
 			}

@@ -42,6 +42,7 @@ var forms = map[hsm.KeyType]*form{
 	hsm.HMAC384:   secretForm(),
 	hsm.HMAC512:   secretForm(),
 	hsm.AES256:    aesForm,
+	hsm.AES128:    aesForm,
 	hsm.RSA2048:   rsaForm(),
 	hsm.RSA3072:   rsaForm(),
 	hsm.RSA4096:   rsaForm(),
@@ -57,7 +58,7 @@ var forms = map[hsm.KeyType]*form{
 
 // keyTypes lists the types in the order in which operators read about them.
 var keyTypes = []hsm.KeyType{
-	hsm.Symmetric, hsm.HMAC224, hsm.HMAC256, hsm.HMAC384, hsm.HMAC512, hsm.AES256, hsm.RSA2048, hsm.RSA3072, hsm.RSA4096,
+	hsm.Symmetric, hsm.HMAC224, hsm.HMAC256, hsm.HMAC384, hsm.HMAC512, hsm.AES256, hsm.AES128, hsm.RSA2048, hsm.RSA3072, hsm.RSA4096,
 	hsm.P256, hsm.P384, hsm.P521, hsm.Secp256k1, hsm.Ed25519, hsm.MLDSA44, hsm.MLDSA65, hsm.MLDSA87,
 }
 
@@ -108,7 +109,9 @@ func usages(t hsm.KeyType) []hsm.Usage {
 		case hsm.Symmetric:
 			return []hsm.Usage{hsm.UseDerive}
 		case hsm.AES256:
-			return []hsm.Usage{hsm.UseUnwrap, hsm.UseWrap}
+			return []hsm.Usage{hsm.UseUnwrap, hsm.UseWrap, hsm.UseOpen}
+		case hsm.AES128:
+			return []hsm.Usage{hsm.UseOpen}
 		}
 		return []hsm.Usage{hsm.UseMAC}
 	case kindRSA:
@@ -145,7 +148,7 @@ func (m *Module) granted(t hsm.KeyType, u hsm.Usage) []uint {
 	switch u {
 	case hsm.UseDerive, hsm.UseMAC, hsm.UseSign:
 		return []uint{pkcs11.CKA_SIGN}
-	case hsm.UseDecrypt:
+	case hsm.UseDecrypt, hsm.UseOpen:
 		return []uint{pkcs11.CKA_DECRYPT}
 	case hsm.UseAgree:
 		return []uint{pkcs11.CKA_DERIVE}

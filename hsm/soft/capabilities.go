@@ -23,6 +23,7 @@ const (
 	whyK256   = "secp256k1 is outside the FIPS 140-3 module: refused with fips140=only"
 	whyMLDSA  = "ML-DSA is outside the FIPS 140-3 module of this build: refused with fips140=only"
 	whyMLKEM  = "ML-KEM-512 is outside the FIPS 140-3 module: refused with fips140=only; ML-KEM-768 and ML-KEM-1024 are in it"
+	whyChaCha = "ChaCha20 keys that were moved from Vault are outside the FIPS 140-3 module: refused with fips140=only"
 	whyImport = "import wrapping with SHA-1 (RSAES_OAEP_SHA_1, RSA_AES_KEY_WRAP_SHA_1) is refused with fips140=only"
 )
 
@@ -34,7 +35,7 @@ func capabilities(mode string) hsm.Capabilities {
 	}
 	strict := mode == "only"
 	if strict {
-		c.Missing = []string{whySHA1, whyK256, whyMLDSA, whyMLKEM, whyImport}
+		c.Missing = []string{whySHA1, whyK256, whyMLDSA, whyMLKEM, whyChaCha, whyImport}
 	}
 	add := func(t hsm.KeyType, u hsm.Usage, algs ...hsm.Algorithm) {
 		c.Keys[hsm.KeyUse{Type: t, Usage: u}] = algs
@@ -46,6 +47,13 @@ func capabilities(mode string) hsm.Capabilities {
 	add(hsm.HMAC512, hsm.UseMAC, hsm.HMACSHA512)
 	add(hsm.AES256, hsm.UseWrap, hsm.AESKWP)
 	add(hsm.AES256, hsm.UseUnwrap, hsm.AESKWP)
+	for _, u := range []hsm.Usage{hsm.UseOpen, hsm.UseOpenDerived} {
+		add(hsm.AES128, u, hsm.AESGCM)
+		add(hsm.AES256, u, hsm.AESGCM)
+		if !strict {
+			add(hsm.ChaCha20, u, hsm.ChaCha20Poly1305)
+		}
+	}
 	oaep := []hsm.Algorithm{hsm.RSAOAEPSHA1, hsm.RSAOAEPSHA256}
 	if strict {
 		oaep = oaep[1:]
@@ -85,7 +93,10 @@ func addImport(c *hsm.Capabilities, strict bool) {
 	}
 	hybrid := append(direct[:len(direct):len(direct)], hsm.RSA2048, hsm.RSA3072, hsm.RSA4096)
 	c.Import[hsm.WrapAESKWP] = hybrid
-	hybrid = append(hybrid[:len(hybrid):len(hybrid)], hsm.AES256)
+	hybrid = append(hybrid[:len(hybrid):len(hybrid)], hsm.AES256, hsm.AES128)
+	if !strict {
+		hybrid = append(hybrid, hsm.ChaCha20)
+	}
 	c.Import[hsm.WrapOAEPSHA256] = direct
 	c.Import[hsm.WrapRSAAESKWSHA256] = hybrid
 	if !strict {

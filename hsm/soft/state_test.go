@@ -211,7 +211,7 @@ func TestCapabilitiesByMode(t *testing.T) {
 	if !full.CanUse(hsm.RSA2048, hsm.UseDecrypt, hsm.RSAOAEPSHA1) || strict.CanUse(hsm.RSA2048, hsm.UseDecrypt, hsm.RSAOAEPSHA1) {
 		t.Error("OAEP with SHA-1")
 	}
-	if len(full.Import) != 5 || len(strict.Import) != 3 || len(full.Import[hsm.WrapRSAAESKWSHA256]) != 20 || len(full.Import[hsm.WrapOAEPSHA256]) != 16 ||
+	if len(full.Import) != 5 || len(strict.Import) != 3 || len(full.Import[hsm.WrapRSAAESKWSHA256]) != 22 || len(full.Import[hsm.WrapOAEPSHA256]) != 16 ||
 		len(full.Import[hsm.WrapAESKWP]) != 19 {
 		t.Errorf("import: %v; strict: %v", full.Import, strict.Import)
 	}

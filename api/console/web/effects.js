@@ -71,6 +71,7 @@ export const readsMetadata = {
   'kms.amazonaws.com': [
     'CheckKeyrings',
     'CheckPolicy',
+    'CheckTransitKey',
     'CompareKeyPolicies',
     'DescribeCustomKeyStores',
     'DescribeKey',
@@ -82,6 +83,7 @@ export const readsMetadata = {
     'GetKeyPolicy',
     'GetKeyRotationStatus',
     'GetParametersForImport',
+    'GetParametersForTransitImport',
     'GetPublicKey',
     'ListAliases',
     'ListGrants',
