@@ -89,7 +89,7 @@ func (in *KeyInput) OfTransit() *KeyInput {
 // is one change, so no node encrypts with material that another lacks.
 func (s *Service) RotateKeyOnDemand(ctx context.Context, c *Call, in *KeyInput) (*KeyOutput, error) {
 	k := c.Key()
-	counted := !in.transit || c.State.FeatureLevel() < fsm.LevelTransit
+	counted := in == nil || !in.transit || c.State.FeatureLevel() < fsm.LevelTransit
 	if counted && int(k.OnDemandRotations) >= c.State.Quotas().OnDemandRotations {
 		return nil, fault.RotationLimit(c.Targets[0].ARN)
 	}
