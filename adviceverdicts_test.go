@@ -166,6 +166,7 @@ var adviceVerdicts = []struct {
 	{harmless: "the owner asks to delete a key or a secret, and can undo that during the waiting period", advice: []string{
 		"docs/guides/clients.md: delete secret/db",
 		"docs/guides/clients.md: destroy -auto-approve",
+		"docs/guides/clients.md: destroy -auto-approve #2",
 		"docs/guides/clients.md: destroy everything",
 		"docs/guides/secrets.md: destroy alias/storage \"$id\"",
 		"docs/guides/secrets.md: destroy that one before you",

@@ -38,8 +38,10 @@ func TestClients(t *testing.T) {
 	}
 	t.Setenv("GOFIPS140", "off") // these are not Trent's programs
 	t.Setenv("PATH", built+string(os.PathListSeparator)+os.Getenv("PATH")+":/usr/sbin:"+filepath.Join(built, "ansible", "bin"))
-	plugins := filepath.Join(built, "provider", "plugins")
-	t.Setenv("PLUGINS", plugins)
+	providers := map[string]string{"PLUGINS": "provider", "VAULT_PLUGINS": "vaultprovider"}
+	for name, dir := range providers {
+		t.Setenv(name, filepath.Join(built, dir, "plugins"))
+	}
 	t.Setenv("CHECKPOINT_DISABLE", "1") // no update checks
 	begins := clientSection.FindAllStringSubmatchIndex(string(text), -1)
 	common := string(text[:begins[0][0]])
@@ -55,8 +57,10 @@ func TestClients(t *testing.T) {
 					t.Skipf("NOT RUN: %s is not installed", program)
 				}
 			}
-			if _, err := os.Stat(plugins); err != nil && bytes.Contains(text[at[0]:end], []byte("$PLUGINS")) {
-				t.Skip("NOT RUN: Terraform's AWS provider is not installed")
+			for name := range providers {
+				if _, err := os.Stat(os.Getenv(name)); err != nil && bytes.Contains(text[at[0]:end], []byte("$"+name)) {
+					t.Skip("NOT RUN: this provider of Terraform is not installed")
+				}
 			}
 			dir := t.TempDir()
 			programs := filepath.Join(root, "integration/clients/programs")

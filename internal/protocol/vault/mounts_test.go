@@ -74,6 +74,13 @@ func TestTransitMounts(t *testing.T) {
 	all.want(`PUT m` + longest + ` => 405`)
 	all.want(`PUT a-/keys/k => 400 cannot be the name of a transit mount`)
 
+	ring := testutil.Must(l.KMS().DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: new("alias/kv/secret")}))(t).KeyMetadata.KeyId
+	testutil.Must(l.KMS().CreateAlias(t.Context(), &kms.CreateAliasInput{AliasName: new("alias/-a-/ring"), TargetKeyId: ring}))(t)
+	for _, c := range []*client{all, clients["a"]} {
+		c.want(`PUT a/keys/ring/config {"deletion_allowed":true} => 403`)
+		c.want(`LIST a/keys => 200 "keys":\["b.k"\]`)
+	}
+
 	all.want(`PUT secret/encrypt/k {"plaintext":""} => 400 is a mount of KV`)
 	all.want(`POST sys/mounts/secret {"type":"transit"} => 400 is a mount of KV`)
 	all.want(`GET a/data/k => 400 is a mount of transit`)
@@ -102,7 +109,7 @@ func TestFirstQuestions(t *testing.T) {
 	run := func(name string, as vaultenrol.Client, test func(*testing.T, *client)) {
 		t.Run(name, func(t *testing.T) {
 			as.User, as.Write = name, true
-			c := l.enrol(as)
+			c := l.client(testutil.Must(as.Enrol(t.Context(), l.root))(t).Secret)
 			c.t = t
 			test(t, c)
 		})
@@ -128,7 +135,7 @@ func TestFirstQuestions(t *testing.T) {
 		}
 		digest := sha256.Sum256(nil)
 		c.want(`PUT transit/sign/spire-x509-CA-A/sha2-256 {"input":"` + base64.StdEncoding.EncodeToString(digest[:]) +
-			`","signature_algorithm":"pkcs1v15","prehashed":"true"} => 200 "vault:v1:`)
+			`","signature_algorithm":"pkcs1v15","marshalling_algorithm":"asn1","prehashed":"true"} => 200 "vault:v1:`)
 	})
 	run("MongoDB", vaultenrol.Client{Mounts: []string{"mongo"}}, func(t *testing.T, c *client) {
 		for version := range 12 {
