@@ -36,6 +36,8 @@ func largest(c *client) map[string]string {
 	}
 	secret := `{"data":{"a":"` + strings.Repeat("s", 60<<10) + `"}}`
 	c.want("POST secret/data/large " + secret + " => 200")
+	patch := `{"data":{"a":"` + strings.Repeat("s", 44<<10) + `"}}` // the dense bodies add members
+	c.want("POST secret/data/patched " + patch + " => 200")
 	var numbers []string
 	for n := range fsm.MaxVersionChanges {
 		numbers = append(numbers, strconv.Itoa(n+1))
@@ -43,7 +45,7 @@ func largest(c *client) map[string]string {
 	versions := `{"versions":[` + strings.Join(numbers, ",") + `]}`
 	return map[string]string{
 		"mount read": "GET sys/mounts/secret", "mount write": `POST sys/mounts/sops {"type":"transit"}`, "mount list": "GET sys/mounts",
-		"kv patch data": "PATCH secret/data/large " + secret, "kv patch metadata": `PATCH secret/metadata/large {"custom_metadata":{"a":"b"}}`,
+		"kv patch data": "PATCH secret/data/patched " + patch, "kv patch metadata": `PATCH secret/metadata/large {"custom_metadata":{"a":"b"}}`,
 		"login": `POST auth/approle/login {"role_id":"a","secret_id":"b"}`,
 
 		"transit list keys": "LIST transit/keys", "transit write random": "POST transit/random/1024",
