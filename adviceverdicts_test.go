@@ -56,6 +56,12 @@ var adviceVerdicts = []struct {
 		"docs/reference/security.md: destroy them too",
 		"internal/cli/operatorcmd/shares.go: destroy the old shares",
 	}},
+	{test: "internal/protocol/vault/recipes_test.go TestRecipeFromAWS", advice: []string{
+		"docs/getting-started/moving.md: mv \"$to.tmp\" \"$to\"",
+	}},
+	{test: "internal/protocol/vault/recipes_test.go TestRecipeFromVault", advice: []string{
+		"docs/getting-started/moving.md: mv \"$to.tmp\" \"$to\" #2",
+	}},
 	{test: "integration/cluster/seal_test.go TestChangingSeals", advice: []string{
 		"internal/server/node/seal.go: move the token to the",
 	}},

@@ -75,7 +75,8 @@ type cephSite struct {
 	root, page, work string
 	own              *strings.Replacer // turns the manual's names, addresses and paths into the test's
 	env              []string
-	setup            map[string]string // by prompt, what its shell has run before
+	setup            map[string]string     // by prompt, what its shell has run before
+	restartRGW       func(settings string) // with other settings, once Ceph runs
 }
 
 func newCephSite(t *testing.T) *cephSite {
@@ -192,9 +193,9 @@ func (s *cephSite) startCeph(settings string) {
 	if err := os.WriteFile(filepath.Join(s.work, "rgw.conf"), []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// The shell stops Ceph when its input ends.
+	// The shell restarts RGW at each line of its input, and stops Ceph when the input ends.
 	cmd := s.at(context.Background(), "", ". "+filepath.Join(s.root, "integration/clients/programs/ceph.sh")+` >&2
-		echo "$S3"; cat; tail -20 "$ceph/client.rgw.log" >&2`)
+		echo "$S3"; while read -r _; do restart_rgw >&2; echo; done; tail -20 "$ceph/client.rgw.log" >&2`)
 	log := &trenttest.Buffer{}
 	cmd.Stderr = log
 	in, out := testutil.Must(cmd.StdinPipe())(t), testutil.Must(cmd.StdoutPipe())(t)
@@ -208,8 +209,16 @@ func (s *cephSite) startCeph(settings string) {
 			t.Logf("Ceph:\n%s", log)
 		}
 	})
+	lines := bufio.NewReader(out)
 	s.setup["s3"] = "export AWS_ACCESS_KEY_ID=s3 AWS_SECRET_ACCESS_KEY=s3 AWS_DEFAULT_REGION=us-east-1 AWS_MAX_ATTEMPTS=1 S3=" +
-		testutil.Must(bufio.NewReader(out).ReadString('\n'))(t)
+		testutil.Must(lines.ReadString('\n'))(t)
+	s.restartRGW = func(settings string) {
+		if err := os.WriteFile(filepath.Join(s.work, "rgw.conf"), []byte(settings), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		testutil.Must(in.Write([]byte("\n")))(t)
+		testutil.Must(lines.ReadString('\n'))(t)
+	}
 }
 
 // readQuickly reads the object four times a second, which the AWS CLI cannot, and counts the failures.

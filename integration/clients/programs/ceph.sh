@@ -2,12 +2,12 @@
 # Starts a Ceph of one monitor, one OSD in memory and one RGW on the loopback address, with rgw.conf
 # added to its settings. Source it: it sets S3, and stops Ceph when the shell ends.
 # rgw_https may hold more options of RGW's frontend.
-ceph=$(mktemp -d) ceph_pids=
-trap 'kill -9 $ceph_pids || true; wait; rm -rf "$ceph"' EXIT
+ceph=$(mktemp -d) ceph_pids= rgw_pid=
+trap 'kill -9 $ceph_pids $rgw_pid || true; wait; rm -rf "$ceph"' EXIT
 free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
 mon="[v2:127.0.0.1:$(free_port)]" fsid=$(cat /proc/sys/kernel/random/uuid) S3=http://127.0.0.1:$(free_port)
 export CEPH_CONF="$ceph/ceph.conf"
-cat - rgw.conf > "$CEPH_CONF" <<END
+cat > "$ceph/base.conf" <<END
 [global]
 fsid = $fsid
 mon host = $mon
@@ -33,6 +33,7 @@ rgw data = $ceph
 rgw frontends = beast endpoint=${S3#http://} ${rgw_https-}
 rgw crypt require ssl = false
 END
+cat "$ceph/base.conf" rgw.conf > "$CEPH_CONF"
 mkdir "$ceph/osd"
 monmaptool --create --fsid "$fsid" --addv a "$mon" "$ceph/monmap" > /dev/null
 ceph-mon --mkfs -i a --monmap "$ceph/monmap"
@@ -43,9 +44,20 @@ ceph-osd -i 0 --mkfs
 ceph-osd -f -i 0 > "$ceph/osd.out" 2>&1 &
 ceph_pids="$ceph_pids $!"
 timeout 300 radosgw-admin user create --uid s3 --display-name s3 --access-key s3 --secret s3 > /dev/null
-radosgw -f -n client.rgw > "$ceph/rgw.out" 2>&1 &
-ceph_pids="$ceph_pids $!"
-curl -sS -o /dev/null --noproxy '*' --retry 120 --retry-delay 1 --retry-connrefused "$S3" 2> /dev/null
+start_rgw() {
+	radosgw -f -n client.rgw > "$ceph/rgw.out" 2>&1 < /dev/null &
+	rgw_pid=$!
+	curl -sS -o /dev/null --noproxy '*' --retry 120 --retry-delay 1 --retry-connrefused "$S3" 2> /dev/null
+}
+start_rgw
+
+# restart_rgw starts RGW again with what rgw.conf says now.
+restart_rgw() {
+	kill -9 "$rgw_pid"
+	wait "$rgw_pid" || true
+	cat "$ceph/base.conf" rgw.conf > "$CEPH_CONF"
+	start_rgw
+}
 
 # s3 is the AWS CLI's s3api for this RGW.
 s3() (

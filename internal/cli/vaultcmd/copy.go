@@ -20,36 +20,88 @@ import (
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/client/awsclient"
 	"github.com/trentkms/trent/internal/client/kvcopy"
+	"github.com/trentkms/trent/internal/client/transitcopy"
 	"github.com/trentkms/trent/internal/protocol/vault"
 )
 
 func copyCommand() *cobra.Command {
-	cmd := command("copy FROM-MOUNT TO-MOUNT", 2, "Copy a KV mount from a running Vault, with its version numbers", "trent vault copy mariadb db",
+	var keys transitcopy.Copy
+	cmd := command("copy FROM-MOUNT TO-MOUNT", 2, "Copy a KV or transit mount from a running Vault, with its version numbers",
+		"trent vault copy mariadb db\n  trent vault copy transit transit --make-exportable --dry-run",
 		func(ctx context.Context, to *awsclient.Client, args []string, out io.Writer) (err error) {
-			c := kvcopy.Copy{
-				Address: os.Getenv("VAULT_ADDR"), Token: os.Getenv("VAULT_TOKEN"), Namespace: os.Getenv("VAULT_NAMESPACE"),
-				Mount: strings.Trim(args[0], "/"), To: to, Keyring: vault.KeyringAlias(strings.Trim(args[1], "/")), Report: out,
-			}
-			switch {
-			case c.Address == "" || c.Token == "":
+			from := transitcopy.Vault{Address: os.Getenv("VAULT_ADDR"), Token: os.Getenv("VAULT_TOKEN"), Namespace: os.Getenv("VAULT_NAMESPACE")}
+			if from.Address == "" || from.Token == "" {
 				return exit.Usage(errors.New("set VAULT_ADDR and VAULT_TOKEN to those of the Vault to copy from"))
-			case c.Keyring == "":
-				return exit.Usage(fmt.Errorf("%q cannot be the name of a KV mount", args[1]))
 			}
-			if c.HTTP, err = vaultClient(os.Getenv("VAULT_CACERT")); err != nil {
+			from.HTTP, err = vaultClient(os.Getenv("VAULT_CACERT"))
+			if err != nil {
 				return exit.Usage(fmt.Errorf("VAULT_CACERT: %w", err))
 			}
-			if err := c.Run(ctx); err != nil {
-				return fmt.Errorf("stopped after %s; the copy can be repeated: %w", cli.Count(c.Copied, "version"), err)
+			mount, target := strings.Trim(args[0], "/"), strings.Trim(args[1], "/")
+			if vault.KeyringAlias(target) == "" && vault.AliasPrefix(target) == "" {
+				return exit.Usage(fmt.Errorf("%q cannot be the name of a KV mount or a transit mount", target))
 			}
-			if err := terminal.Say(out, "%s copied, %d there already.\n", cli.Count(c.Copied, "version"), c.There); err != nil || c.Refused == 0 {
+			switch transit, err := from.IsTransit(ctx, mount); {
+			case err != nil:
 				return err
+			case transit:
+				keys.From, keys.Mount = from, mount
+				keys.To, keys.ToMount = to, target
+				return copyKeys(ctx, &keys, out)
+			case keys.DryRun || keys.MakeExportable || len(keys.Keys) > 0:
+				return exit.Usage(fmt.Errorf("--dry-run, --key and --make-exportable are for transit, and %q is another kind of mount", mount))
 			}
-			return fmt.Errorf("%s not copied in full", cli.Count(c.Refused, "secret"))
+			return copySecrets(ctx, &kvcopy.Copy{
+				HTTP: from.HTTP, Address: from.Address, Token: from.Token, Namespace: from.Namespace, Mount: mount, To: to, Report: out,
+			}, target)
 		})
 	cmd.Long = cmd.Short + ".\nVAULT_ADDR, VAULT_TOKEN, VAULT_CACERT and VAULT_NAMESPACE name that Vault. Nothing is overwritten, and\n" +
-		"a repetition adds the versions that are new."
+		"a repetition adds the versions that are new. Transit keys travel wrapped for the HSM, and are checked against Vault."
+	f := cmd.Flags()
+	f.BoolVar(&keys.DryRun, "dry-run", false, "for transit: say what would be copied, and change nothing on either side")
+	f.StringArrayVar(&keys.Keys, "key", nil, "for transit: copy only this key; can be repeated")
+	f.BoolVar(&keys.MakeExportable, "make-exportable", false, "for transit: set exportable in Vault where a key needs it, which cannot be undone")
 	return cmd
+}
+
+func copySecrets(ctx context.Context, c *kvcopy.Copy, target string) error {
+	c.Keyring = vault.KeyringAlias(target)
+	if c.Keyring == "" {
+		return exit.Usage(fmt.Errorf("%q cannot be the name of a KV mount", target))
+	}
+	if err := c.Run(ctx); err != nil {
+		return stopped(c.Copied, err)
+	}
+	if err := terminal.Say(c.Report, "%s copied, %d there already.\n", cli.Count(c.Copied, "version"), c.There); err != nil || c.Refused == 0 {
+		return err
+	}
+	return fmt.Errorf("%s not copied in full", cli.Count(c.Refused, "secret"))
+}
+
+func copyKeys(ctx context.Context, c *transitcopy.Copy, out io.Writer) error {
+	if vault.AliasPrefix(c.ToMount) == "" {
+		return exit.Usage(fmt.Errorf("%q cannot be the name of a transit mount", c.ToMount))
+	}
+	c.Report = out
+	verb := "copied"
+	switch err := c.Run(ctx); {
+	case err != nil && c.DryRun:
+		return err
+	case err != nil:
+		return stopped(c.Copied, err)
+	case c.DryRun:
+		verb = "would be copied"
+	}
+	err := terminal.Say(out, "%s %s, %d there already, %d not checked against Vault.\n"+
+		"Vault's HMACs are good in Trent only for keys of the type hmac.\n", cli.Count(c.Copied, "version"), verb, c.There, c.Unchecked)
+	if err != nil || c.Refused == 0 {
+		return err
+	}
+	return fmt.Errorf("%s not copied in full. The manual's page \"Move to Trent\" shows how to encrypt data again", cli.Count(c.Refused, "key"))
+}
+
+func stopped(versions int, cause error) error {
+	return fmt.Errorf("stopped after %s; the copy can be repeated: %w", cli.Count(versions, "version"), cause)
 }
 
 // vaultClient follows no redirect, which would take the token to another host.

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/envelope"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/shape"
@@ -55,52 +57,65 @@ func (b binding) encryptionContext(body bool) shape.EncryptionContext {
 	return ec
 }
 
+// standard is the encoding of all but JWS signatures.
+var standard = base64.StdEncoding
+
 // versioned is the form of ciphertexts, signatures and MACs.
-func versioned(version int64, b []byte) string {
-	return "vault:v" + strconv.FormatInt(version, 10) + ":" + base64.StdEncoding.EncodeToString(b)
+func versioned(version int64, b []byte, encoding *base64.Encoding) string {
+	return "vault:v" + strconv.FormatInt(version, 10) + ":" + encoding.EncodeToString(b)
 }
 
-// parseVersioned drops the version: a blob names its material itself, and other keys have only one.
-func parseVersioned(what, text string) ([]byte, error) {
+// parseVersioned reads version 0 as 1, since Vault's first releases counted from 0.
+func parseVersioned(what, text string, encoding *base64.Encoding) (int32, []byte, error) {
 	if text == "" {
-		return nil, invalid("missing %s", what)
+		return 0, nil, invalid("missing %s", what)
 	}
 	rest, ok := strings.CutPrefix(text, "vault:v")
 	if !ok {
-		return nil, invalid("invalid %s: no prefix", what)
+		return 0, nil, invalid("invalid %s: no prefix", what)
 	}
-	version, rest, ok := strings.Cut(rest, ":")
-	if _, err := strconv.ParseUint(version, 10, 31); err != nil || !ok {
-		return nil, invalid("invalid %s: version number could not be decoded", what)
+	digits, rest, ok := strings.Cut(rest, ":")
+	version, err := strconv.ParseUint(digits, 10, 31)
+	if err != nil || !ok {
+		return 0, nil, invalid("invalid %s: version number could not be decoded", what)
 	}
-	b, err := base64.StdEncoding.DecodeString(rest)
+	b, err := encoding.DecodeString(rest)
 	if err != nil || len(b) == 0 {
-		return nil, invalid("invalid %s: could not decode base64", what)
+		return 0, nil, invalid("invalid %s: could not decode base64", what)
 	}
-	return b, nil
+	return max(int32(version), 1), b, nil //nolint:gosec // it has 31 bits
 }
 
 func (c ciphertext) text(version int64) string {
 	if c.body == nil {
-		return versioned(version, c.blob)
+		return versioned(version, c.blob, standard)
 	}
 	head := binary.BigEndian.AppendUint16([]byte(bodyMagic), uint16(len(c.blob))) //nolint:gosec // at most 6,144
-	return versioned(version, slices.Concat(head, c.blob, c.body))
+	return versioned(version, slices.Concat(head, c.blob, c.body), standard)
 }
 
-func parseCiphertext(text string) (c ciphertext, err error) {
-	if c.blob, err = parseVersioned("ciphertext", text); err != nil {
-		return c, err
+// parseCiphertext reads a ciphertext for a key: one of Trent, whose blob names its material, or one
+// that Vault has made. The random nonce of such a one can begin like Trent's formats, but never
+// names the key.
+func parseCiphertext(k *fsm.Key, text string) (ciphertext, *region.MovedCiphertext, error) {
+	version, b, err := parseVersioned("ciphertext", text, standard)
+	if err != nil {
+		return ciphertext{}, nil, err
 	}
-	if rest, ok := bytes.CutPrefix(c.blob, []byte(bodyMagic)); ok && len(rest) > 2 {
+	c := ciphertext{blob: b}
+	if rest, ok := bytes.CutPrefix(b, []byte(bodyMagic)); ok && len(rest) > 2 {
 		if end := 2 + int(binary.BigEndian.Uint16(rest)); end < len(rest) {
 			c = ciphertext{rest[2:end], rest[end:]}
 		}
 	}
-	if _, err := envelope.Identify(c.blob); err != nil {
-		return c, fault.InvalidCiphertext()
+	h, err := envelope.Identify(c.blob)
+	if _, cipher := k.LastMoved(); cipher != 0 && (err != nil || h.KeyID() != k.ID) {
+		return ciphertext{}, &region.MovedCiphertext{Version: version, Sealed: b}, nil
 	}
-	return c, nil
+	if err != nil {
+		return c, nil, fault.InvalidCiphertext()
+	}
+	return c, nil, nil
 }
 
 const dataKeySize = 32

@@ -51,5 +51,5 @@ func (l *lab) copyFrom(from *client) {
 	to.want(`PUT db/data/1 {"data":{"data":"other"}} => 200 "version":5`)
 	run("secret", "version 5 differs", true)
 	to.want(`GET db/data/1 => 200 other`)
-	run("transit", "no mount of KV version 2", true)
+	run("transit", "a mount of KV in Trent", true)
 }

@@ -94,7 +94,7 @@ func errorsOf(o *pipeline.Outcome) []string {
 		text = "permission denied: " + text
 	case errors.Is(o.Err, fault.InvalidCiphertextException), errors.Is(o.Err, fault.IncorrectKeyException):
 		text = "cipher: message authentication failed: the ciphertext is damaged, has another key, context or " +
-			"associated_data, or was made by Vault, whose ciphertexts do not open in Trent"
+			"associated_data, or was made by Vault with a key that 'trent vault copy' has not moved"
 	}
 	return []string{text}
 }

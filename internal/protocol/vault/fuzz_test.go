@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"net/url"
 	"testing"
+
+	"github.com/trentkms/trent/fsm"
 )
 
 // FuzzRequest parses all that a client sends: path, parameters and ciphertext.
@@ -34,8 +36,8 @@ func FuzzRequest(f *testing.F) {
 		if echo := appendJSON(nil, object{path: []any{p.text("ciphertext"), p.bytes("context"), p.flag("derived"), bits, p.err() == nil}}); !json.Valid(echo) {
 			t.Errorf("the answer %q is no JSON", echo)
 		}
-		if c, err := parseCiphertext(p.text("ciphertext")); err == nil {
-			again, err := parseCiphertext(c.text(1))
+		if c, _, err := parseCiphertext(&fsm.Key{}, p.text("ciphertext")); err == nil {
+			again, _, err := parseCiphertext(&fsm.Key{}, c.text(1))
 			if err != nil || !bytes.Equal(again.blob, c.blob) || !bytes.Equal(again.body, c.body) {
 				t.Errorf("the ciphertext %q changes when it is written again: %v", p.text("ciphertext"), err)
 			}

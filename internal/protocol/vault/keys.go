@@ -77,9 +77,11 @@ func readKey(x *exchange) (plan, error) {
 }
 
 func showKey(name string, k *fsm.Key) object {
-	kind, versions := typeOf(k), object{"1": k.CreatedAt / 1000}
-	for i := range k.Materials {
-		m := &k.Materials[i]
+	kind, versions := typeOf(k), object{}
+	if len(k.Materials) == 0 {
+		versions["1"] = k.CreatedAt / 1000
+	}
+	for number, m := range numbered(k) {
 		var version any = cmp.Or(m.RotatedAt, m.AddedAt) / 1000
 		if der := []byte(m.Public); len(der) > 0 {
 			var public any = string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
@@ -88,7 +90,7 @@ func showKey(name string, k *fsm.Key) object {
 			}
 			version = object{"name": keyTypes[kind].name, "public_key": public, "creation_time": timeOf(m.AddedAt), "certificate_chain": ""}
 		}
-		versions[strconv.Itoa(i+1)] = version
+		versions[strconv.FormatInt(number, 10)] = version
 	}
 	encrypts := keyTypes[kind] == symmetric
 	shown := object{

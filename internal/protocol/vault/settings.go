@@ -61,7 +61,7 @@ var settings = []setting{
 	{name: derivedSetting, zero: false, of: creating, read: func(k *fsm.Key) any { return tagged(k, derivedSetting) }, enforce: needContext},
 	{name: deletionSetting, zero: false, of: configuring, read: func(k *fsm.Key) any { return tagged(k, deletionSetting) }, enforce: needConsent},
 	{name: encryptionSetting, zero: int64(0), of: configuring, read: func(k *fsm.Key) any { return oldestToEncrypt(k) }, enforce: needVersion},
-	{name: decryptionSetting, zero: int64(0), of: configuring, read: always(int64(1)), fixed: "KMS's Decrypt would still open older versions"},
+	{name: decryptionSetting, zero: int64(0), of: configuring, read: oldest, fixed: "KMS's Decrypt would still open older versions"},
 	{name: "key_size", zero: int64(0), of: creating, read: keySize, fixed: "it is 32, and only for the type hmac"},
 	{name: "convergent_encryption", zero: false, of: creating | upserting, read: convergent, fixed: "every ciphertext has a random nonce"},
 	{name: "exportable", zero: false, of: creating | configuring, read: always(false), fixed: neverLeaves},

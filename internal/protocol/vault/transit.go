@@ -71,9 +71,6 @@ func (x *exchange) key() (alias string, k *fsm.Key, err error) {
 	return alias, k, err
 }
 
-// latest is the version that encrypts. Versions number the materials of a key from 1.
-func latest(k *fsm.Key) int64 { return int64(max(k.Current, 0)) + 1 }
-
 // checkVersion refuses to use another version than the latest.
 func (x *exchange) checkVersion(k *fsm.Key) error {
 	if n, _ := x.params.number("key_version"); n != 0 && n != latest(k) {
@@ -175,13 +172,16 @@ func encrypt(x *exchange) (plan, error) {
 }
 
 func decrypt(x *exchange) (plan, error) {
-	alias, _, err := x.key()
+	alias, k, err := x.key()
 	if err != nil {
 		return plan{}, err
 	}
-	c, err := parseCiphertext(x.params.text("ciphertext"))
+	c, moved, err := parseCiphertext(k, x.params.text("ciphertext"))
 	if err != nil {
 		return plan{}, err
+	}
+	if moved != nil {
+		return x.decryptMoved(alias, k, moved), nil
 	}
 	return x.kms("Decrypt", &region.DecryptInput{
 		KeyID: shape.Some(alias), CiphertextBlob: c.blob, EncryptionContext: x.binding().encryptionContext(c.body != nil),
@@ -201,11 +201,14 @@ func rewrap(x *exchange) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	c, err := parseCiphertext(x.params.text("ciphertext"))
+	c, moved, err := parseCiphertext(k, x.params.text("ciphertext"))
 	if err != nil {
 		return plan{}, err
 	}
 	x.refuseNonce()
+	if moved != nil {
+		return x.rewrapMoved(alias, k, moved), nil
+	}
 	ec := x.binding().encryptionContext(c.body != nil)
 	p := x.kms("ReEncrypt", &region.ReEncryptInput{
 		CiphertextBlob: c.blob, SourceKeyID: shape.Some(alias), DestinationKeyID: alias,

@@ -42,7 +42,11 @@ type lab struct {
 
 func newLab(t *testing.T, more ...config.Listener) *lab {
 	t.Helper()
-	f := nodetest.Config(t)
+	return labOf(t, nodetest.Config(t), more...)
+}
+
+func labOf(t *testing.T, f *config.File, more ...config.Listener) *lab {
+	t.Helper()
 	f.Listeners = append(f.Listeners, config.Listener{Name: "vault", Serves: config.ServesVault, Address: "127.0.0.1:0", PlainHTTP: true})
 	f.Listeners = append(f.Listeners, more...)
 	if err := f.Complete(f.DataDir); err != nil {

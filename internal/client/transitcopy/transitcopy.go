@@ -1,0 +1,329 @@
+// Package transitcopy moves the keys of a running Vault's transit mount into a region. Versions
+// keep their numbers, nothing is overwritten, and a copy that has stopped can be repeated. Vault
+// wraps each version for the region's HSM, so the package never has key material in the clear.
+package transitcopy
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/trentkms/trent/internal/base/terminal"
+	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/protocol/vault"
+)
+
+// Copy says from where to where. It counts what Run has done, or would do in a dry run.
+type Copy struct {
+	From  Vault
+	Mount string
+	// Keys are the names of the keys to copy, empty for all.
+	Keys []string
+
+	To      *awsclient.Client
+	ToMount string
+	// MakeExportable allows setting exportable in Vault, which cannot be undone.
+	MakeExportable bool
+	DryRun         bool
+	// Report gets a line for each key, and for all that is not copied.
+	Report io.Writer
+
+	// Copied, There and Unchecked count versions, Refused counts keys.
+	Copied, There, Unchecked, Refused int
+
+	wrapping *wrapping
+}
+
+type members = map[string]any
+
+// refusal is a reason that concerns one key only.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+// refusals are Trent's errors of that kind.
+var refusals = []string{
+	"AccessDeniedException", "AlreadyExistsException", "DisabledException", "IncorrectKeyMaterialException", "InvalidCiphertextException",
+	"KMSInvalidStateException", "LimitExceededException", "UnsupportedOperationException", "ValidationException",
+}
+
+func concernsOneKey(err error) bool {
+	_, refused := errors.AsType[refusal](err)
+	answer, answered := errors.AsType[*vaultError](err)
+	return refused || answered && !answer.passing() || slices.ContainsFunc(refusals, func(code string) bool { return awsclient.IsCode(err, code) })
+}
+
+// Run copies the keys. It goes on after a key that is refused for what it is.
+func (c *Copy) Run(ctx context.Context) error {
+	if keyring := vault.KeyringAlias(c.ToMount); keyring != "" && c.kms(ctx, "DescribeKey", members{"KeyId": keyring}, nil) == nil {
+		return fmt.Errorf("%q is a mount of KV in Trent: choose another name", c.ToMount)
+	}
+	names, err := c.names(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.removeWrapping(ctx)
+	for _, name := range names {
+		if wrappingName.MatchString(name) {
+			c.say(name, "skipped: it is the public wrapping key of a copy that runs or was stopped")
+			continue
+		}
+		switch err := c.key(ctx, name); {
+		case concernsOneKey(err):
+			c.Refused++
+			c.say(name, "NOT COPIED: %v", err)
+		case err != nil:
+			return fmt.Errorf("key %q: %w", name, err)
+		}
+	}
+	return nil
+}
+
+func (c *Copy) names(ctx context.Context) ([]string, error) {
+	if len(c.Keys) > 0 {
+		return slices.Compact(slices.Sorted(slices.Values(c.Keys))), nil
+	}
+	var list struct{ Keys []string }
+	err := c.From.call(ctx, http.MethodGet, c.Mount+"/keys?list=true", nil, &list)
+	if answer, ok := errors.AsType[*vaultError](err); ok && answer.status == http.StatusNotFound && len(answer.errors) == 0 {
+		return nil, fmt.Errorf("the mount %q has no keys", c.Mount)
+	}
+	return list.Keys, err
+}
+
+func (c *Copy) say(name, format string, args ...any) {
+	_ = terminal.Say(c.Report, "%s: %s\n", name, fmt.Sprintf(format, args...)) // the caller's summary finds a failing output
+}
+
+func (c *Copy) kms(ctx context.Context, operation string, in members, out any) error {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	answer, err := c.To.JSON(ctx, "kms", "TrentService."+operation, body)
+	if awsclient.IsCode(err, "UnknownOperationException") {
+		return fmt.Errorf("%w: the node is older than 0.4.0", err)
+	}
+	if err != nil || out == nil {
+		return err
+	}
+	return json.Unmarshal(answer, out)
+}
+
+func (c *Copy) read(ctx context.Context, name string) (*key, error) {
+	k := &key{}
+	err := c.From.call(ctx, http.MethodGet, c.Mount+"/keys/"+name, nil, k)
+	k.Name, k.alias = name, vault.KeyAlias(c.ToMount, name)
+	return k, err
+}
+
+// key copies one key. Whatever can refuse it comes before the first change on either side.
+func (c *Copy) key(ctx context.Context, name string) error {
+	k, err := c.read(ctx, name)
+	if err != nil {
+		return err
+	}
+	if reason := k.obstacle(); reason != "" {
+		return refusal(reason)
+	}
+	there, err := c.versionsThere(ctx, k)
+	if err != nil {
+		return err
+	}
+	missing, unchecked, err := c.compare(ctx, k, there)
+	if err != nil {
+		return err
+	}
+	if len(missing) > 0 {
+		if err := c.move(ctx, k, missing); err != nil {
+			return err
+		}
+	}
+	if err := c.confirm(ctx, k); err != nil {
+		return err
+	}
+	c.There += int(k.Latest-k.oldest()) + 1 - len(missing)
+	c.Unchecked += unchecked
+	c.say(name, "%s, versions %d to %d, %d of them new", k.Type, k.oldest(), k.Latest, len(missing))
+	if unchecked > 0 {
+		c.say(name, "versions below %d are not checked: min_encryption_version keeps Vault from using them", k.MinEncryption)
+	}
+	if len(there) > 0 && slices.Min(slices.Collect(maps.Keys(there))) < k.oldest() {
+		c.say(name, "Trent still has versions below %d from an earlier copy, which Vault no longer allows", k.oldest())
+	}
+	for _, remark := range k.remarks() {
+		c.say(name, "%s", remark)
+	}
+	return nil
+}
+
+// confirm wants Trent to have every version that Vault has by now, with the same public key.
+func (c *Copy) confirm(ctx context.Context, k *key) error {
+	if c.DryRun {
+		return nil
+	}
+	now, err := c.read(ctx, k.Name)
+	if err != nil {
+		return err
+	}
+	there, err := c.versionsThere(ctx, now)
+	if err != nil {
+		return err
+	}
+	for number := now.oldest(); number <= now.Latest; number++ {
+		ours, has := there[number]
+		if !has {
+			return refusal(fmt.Sprintf("Vault has got version %d meanwhile: repeat the copy", number))
+		}
+		if !bytes.Equal(ours.public, now.Keys[number].public) {
+			return refusal(fmt.Sprintf("version %d has another public key than in Vault", number))
+		}
+	}
+	return nil
+}
+
+// versionsThere asks whether Trent takes the key, and which versions it has.
+func (c *Copy) versionsThere(ctx context.Context, k *key) (map[int32]version, error) {
+	var out struct {
+		Versions []struct {
+			VersionNumber int32
+			CreationDate  float64
+			PublicKey     []byte
+		}
+	}
+	if err := c.kms(ctx, "CheckTransitKey", k.request(nil), &out); err != nil {
+		return nil, err
+	}
+	there := map[int32]version{}
+	for _, v := range out.Versions {
+		if v.VersionNumber > k.Latest {
+			return nil, refusal(fmt.Sprintf("Trent has a version %d and Vault has none, so these are two different keys", v.VersionNumber))
+		}
+		there[v.VersionNumber] = version{int64(v.CreationDate), v.PublicKey}
+	}
+	return there, nil
+}
+
+// compare checks the versions that Trent has, so that none is added to another key of that name. It
+// returns the checks of the missing ones, newest first: a signing key then never signs with an old
+// version.
+func (c *Copy) compare(ctx context.Context, k *key, there map[int32]version) (missing []members, unchecked int, err error) {
+	for number := k.Latest; number >= k.oldest(); number-- {
+		check, err := c.sample(ctx, k, number)
+		if err != nil {
+			return nil, 0, err
+		}
+		theirs := k.Keys[number]
+		if check["Sample"] == nil && theirs.public == nil {
+			unchecked++
+		}
+		switch ours, has := there[number]; {
+		case !has:
+			missing = append(missing, check)
+		case check["Sample"] != nil:
+			err = c.kms(ctx, "CheckTransitKey", k.request(check), nil)
+		case !bytes.Equal(ours.public, theirs.public) || theirs.created > 0 && ours.created != theirs.created:
+			err = refusal(fmt.Sprintf("version %d differs from Vault's in its date or public key", number))
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+	}
+	return missing, unchecked, nil
+}
+
+// move has Vault wrap versions for Trent's HSM, which stores each only if it passes its check.
+func (c *Copy) move(ctx context.Context, k *key, checks []members) error {
+	if !k.Exportable && !c.MakeExportable {
+		return refusal("it is not exportable. --make-exportable sets that in Vault, where it cannot be undone")
+	}
+	if c.DryRun {
+		if !k.Exportable {
+			c.say(k.Name, "would be made exportable in Vault, for good")
+		}
+		c.Copied += len(checks)
+		return nil
+	}
+	if err := c.makeWrapping(ctx); err != nil {
+		return errors.New("making the wrapping key: " + err.Error()) // without its cause it stops the copy
+	}
+	if !k.Exportable {
+		if err := c.From.call(ctx, http.MethodPost, c.Mount+"/keys/"+k.Name+"/config", members{"exportable": true}, nil); err != nil {
+			return err
+		}
+		c.say(k.Name, "made exportable in Vault, for good")
+	}
+	for _, in := range checks {
+		number := in["VersionNumber"].(int32)
+		var wrapped struct{ Keys map[int32][]byte }
+		path := fmt.Sprintf("%s/byok-export/%s/%s/%d?hash=%s", c.Mount, c.wrapping.name, k.Name, number, c.wrapping.hash())
+		if err := c.From.call(ctx, http.MethodGet, path, nil, &wrapped); err != nil {
+			return err
+		}
+		in["ImportToken"], in["EncryptedKeyMaterial"] = c.wrapping.ImportToken, wrapped.Keys[number]
+		if created := k.Keys[number].created; created > 0 {
+			in["CreationDate"] = created
+		}
+		if err := c.kms(ctx, "ImportTransitVersion", k.request(in), nil); err != nil {
+			return fmt.Errorf("version %d: %w", number, err)
+		}
+		c.Copied++
+	}
+	return nil
+}
+
+// wrapping is an RSA pair of Trent's HSM. Its public half is a key in Vault while the copy runs.
+type wrapping struct {
+	ImportToken, PublicKey []byte
+	WrappingAlgorithm      string
+
+	name string
+}
+
+const wrappingPrefix = "trent-copy-"
+
+var wrappingName = regexp.MustCompile(`^` + wrappingPrefix + `[a-z2-7]{26}$`)
+
+// hash is that of RSA-OAEP, as Vault names it.
+func (w *wrapping) hash() string {
+	return "SHA" + strings.TrimPrefix(w.WrappingAlgorithm, "RSA_AES_KEY_WRAP_SHA_")
+}
+
+func (c *Copy) makeWrapping(ctx context.Context) error {
+	if c.wrapping != nil {
+		return nil
+	}
+	w := &wrapping{name: wrappingPrefix + strings.ToLower(rand.Text())}
+	if err := c.kms(ctx, "GetParametersForTransitImport", members{}, w); err != nil {
+		return err
+	}
+	c.wrapping = w // Vault may make the key even if its answer is lost
+	public := string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: w.PublicKey}))
+	return c.From.call(ctx, http.MethodPost, c.Mount+"/keys/"+w.name+"/import", members{"type": "rsa-3072", "public_key": public}, nil)
+}
+
+// removeWrapping also runs after an interruption. A key that stays does no harm.
+func (c *Copy) removeWrapping(ctx context.Context) {
+	if c.wrapping == nil {
+		return
+	}
+	ctx, path := context.WithoutCancel(ctx), c.Mount+"/keys/"+c.wrapping.name
+	err := c.From.call(ctx, http.MethodPost, path+"/config", members{"deletion_allowed": true}, nil)
+	if err == nil {
+		err = c.From.call(ctx, http.MethodDelete, path, nil, nil)
+	}
+	if err != nil {
+		c.say(c.wrapping.name, "this public wrapping key may still be in Vault: %v", err)
+	}
+	c.wrapping = nil
+}
