@@ -61,6 +61,8 @@ func (c *configFlags) addOfFirstNode(cmd *cobra.Command) {
 	f.StringSliceVar(&o.TLSNames, "tls-name", nil, "a further name for the API's certificate, such as the load balancer's; repeatable")
 	f.StringSliceVar(&o.TrustedProxies, "trusted-proxy", nil, "address or network of a load balancer that sends the PROXY protocol; repeatable")
 	f.BoolVar(&o.NoConsole, "no-console", false, "do not serve the console")
+	f.BoolVar(&o.KMIP, "kmip", false, "also serve KMIP, on port 5696")
+	f.BoolVar(&o.Vault, "vault", false, "also serve Vault's API, on port 8200")
 }
 
 // given reports whether a flag asks for a change of the configuration.

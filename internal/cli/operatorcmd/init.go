@@ -26,7 +26,8 @@ func initCommand() *cobra.Command {
 			"credentials are printed once. The server must not be running.\n\n" +
 			"Flags that name a setting are tested and written into the configuration first, which takes root\n" +
 			"for /etc/trent/node.hcl. --address turns on the API with TLS and the console (port 7600), health\n" +
-			"and metrics (7601), and the cluster port (7602). Without such flags the file is used as it is.",
+			"and metrics (7601), and the cluster port (7602). --kmip and --vault add their listeners, which\n" +
+			"nodes that join get too. Without such flags the file is used as it is.",
 		Example: "  trent operator init --region eu-central-1 --address 10.0.0.1 --tls-name kms.example.internal \\\n" +
 			"    --seal tpm --recovery-key recovery.key.pub --backup-target s3://example-backup/eu-central-1/",
 		Args: cli.Arguments(cobra.NoArgs),

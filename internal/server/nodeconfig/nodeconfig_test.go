@@ -1,6 +1,7 @@
 package nodeconfig
 
 import (
+	"fmt"
 	"os"
 	"reflect"
 	"regexp"
@@ -168,6 +169,43 @@ func firstToken(t testing.TB) (*config.File, string) {
 	t.Helper()
 	cfg := testutil.Must(config.Parse(path, []byte(firstNode)))(t)
 	return cfg, testutil.Must(AddSettings(bareToken, cfg, false))(t)
+}
+
+// TestProtocols: what --kmip and --vault write reaches a node that joins, with its own address and
+// files.
+func TestProtocols(t *testing.T) {
+	for _, c := range []struct {
+		first, second Options
+		want          []string
+	}{
+		{
+			Options{Address: "10.0.0.1", TLSNames: []string{"kms.example"}, TrustedProxies: []string{"10.0.9.9"}},
+			Options{Address: "10.0.0.2"},
+			[]string{"kmip 10.0.0.2:5696 [kms.example] [10.0.9.9] ", "vault 10.0.0.2:8200 [kms.example] [10.0.9.9] "},
+		},
+		{
+			Options{Address: "n1.example", TLSCertFile: "/n1.pem", TLSKeyFile: "/n1.key"},
+			Options{Address: "n2.example", TLSCertFile: "/n2.pem", TLSKeyFile: "/n2.key"},
+			[]string{"kmip 0.0.0.0:5696 [] [] ", "vault 0.0.0.0:8200 [] [] /n2.pem"},
+		},
+	} {
+		c.first.KMIP, c.first.Vault = true, true
+		c.first.PINFile, c.second.PINFile = "/pin", "/pin"
+		first := testutil.Must(Edit(path, packaged(t), &c.first, nil))(t)
+		if again := testutil.Must(Edit(path, first.Source, &c.first, nil))(t); len(again.Listeners) != len(first.Listeners) {
+			t.Errorf("a second run of init gives\n%s\nwant the same listeners", again.Source)
+		}
+		shared := testutil.Must(ReadSettings(testutil.Must(AddSettings(bareToken, first, false))(t)))(t)
+		var got []string
+		for _, l := range testutil.Must(Edit(path, packaged(t), &c.second, shared))(t).Listeners {
+			if l.Serves == config.ServesKMIP || l.Serves == config.ServesVault {
+				got = append(got, fmt.Sprintf("%s %s %v %v %s", l.Serves, l.Address, l.Names, l.TrustedProxies, l.CertFile))
+			}
+		}
+		if diff := cmp.Diff(c.want, got); diff != "" {
+			t.Errorf("the second node's listeners (-want +got):\n%s", diff)
+		}
+	}
 }
 
 func TestJoin(t *testing.T) {

@@ -34,6 +34,7 @@ type Options struct {
 	TLSNames, TrustedProxies []string
 	TLSCertFile, TLSKeyFile  string
 	NoConsole                bool
+	KMIP, Vault              bool
 
 	// BackupS3 is BackupTarget for buckets alone.
 	BackupTarget, BackupS3, BackupCommand string
@@ -80,7 +81,9 @@ func Edit(path string, src []byte, o *Options, shared *Shared) (*config.File, er
 	setText(root, "account", o.Account)
 	setPath(root, "data_dir", o.DataDir)
 	o.setHSM(root)
+	o.shareCertificate(root)
 	o.setAPI(root, shared == nil)
+	o.addListeners(root)
 	o.setBackup(root, filepath.Dir(path), shared == nil)
 	if shared == nil {
 		setDefault(blockOf(root, "audit"), "compress", cty.StringVal("zstd"))
