@@ -133,6 +133,7 @@ func goldenCommands() []Command {
 		&DeleteLogin{"hash"},
 		&BeginTracking{},
 		&RecordRehearsal{"recovery-1", 1034},
+		&PutKMIPCertificate{KMIPCertificate{2, []byte{0x11}, 3, []byte{0x12}, 23}},
 		&CreateAliasedKey{key, "alias/a"},
 	)
 	bodies = append(bodies, goldenSecretBodies()...)

@@ -68,6 +68,9 @@ func (v *view) under(region *Region, below uint32, after KeyRef) iter.Seq[Rewrap
 				return
 			}
 		}
+		if c := v.kmipCertificate(); c != nil && c.Domain < below {
+			yield(RewrapItem{Kind: RewrapKMIPCertificate, Was: uint64(c.Version), From: c.Domain, Blob: c.Key})
+		}
 	}
 }
 
@@ -133,6 +136,8 @@ func (w *rewrapping) item(i *RewrapItem) bool {
 		return w.auditKey(i)
 	case RewrapAuthority:
 		return w.authority(i)
+	case RewrapKMIPCertificate:
+		return w.kmipCertificate(i)
 	case RewrapRegionTransport, RewrapRegionSigning:
 		return w.regionKey(i)
 	case RewrapSessionKey:

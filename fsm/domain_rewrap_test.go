@@ -11,6 +11,7 @@ func TestRewrapsEveryKind(t *testing.T) {
 	l.ok(&PutServedStore{Store: ServedStore{Name: "a", Path: "/a", Credentials: []ServedCredential{{"AK1", 1, []byte("s"), now0}, {"AK2", 1, []byte("s"), now0}}}})
 	l.ok(&PutRegionKeys{Keys: RegionKeys{Domain: 1, Transport: RegionPair{[]byte{1}, []byte{1}, 0}, Signing: RegionPair{[]byte{2}, []byte{1}, 0}}})
 	l.ok(&PutSessionKey{SessionKey{ID: make([]byte, 16), Incarnation: uint64(now0), Domain: 1, Blob: []byte{1}, CreatedAt: now0}})
+	l.ok(kmipCertificate(1, 1))
 
 	l.ok(&BeginRotation{DomainKey: version(2, "node-1", "node-2")})
 	l.ok(&AdvanceRotation{2, RotationRewrapping})
@@ -19,7 +20,7 @@ func TestRewrapsEveryKind(t *testing.T) {
 	for _, item := range all.Items {
 		kinds[item.Kind]++
 	}
-	if len(kinds) != 10 || kinds[RewrapServedCredential] != 2 {
+	if len(kinds) != 11 || kinds[RewrapServedCredential] != 2 {
 		t.Errorf("%d items of the kinds %v", len(all.Items), kinds)
 	}
 	l.ok(all)

@@ -121,6 +121,7 @@ const (
 
 	RewrapKeyStore         RewrapKind = 20 // credential of an external key store; Account, ID, Was = version of the row
 	RewrapServedCredential RewrapKind = 21 // ID = the served store, Material = access key id, Was = version of the row
+	RewrapKMIPCertificate  RewrapKind = 22 // Was = version of the certificate
 )
 
 // RewrapItem replaces one wrapped or sealed blob.
@@ -226,7 +227,7 @@ func (i *RewrapItem) check(to uint32) error {
 	case RewrapServedCredential:
 		return errors.Join(err, checkName("name of the served store", i.ID, maxID), checkName("access key id", string(i.Material), maxID),
 			checkBytes("sealed secret", i.Blob, 1, maxSecret))
-	case RewrapAuthority:
+	case RewrapAuthority, RewrapKMIPCertificate:
 		return errors.Join(err, checkBytes("sealed key", i.Blob, 1, maxSecret))
 	}
 	return fmt.Errorf("unknown kind %d", i.Kind)

@@ -22,7 +22,7 @@ type Reincarnation struct {
 	BroughtBack []KeyRef
 	// Above is the highest index that is known from elsewhere, such as that of the last audit record on the node.
 	Above uint64
-	// NewCA drops the certificate authority that clients trust, too.
+	// NewCA drops the certificate authority that clients trust, too, with the KMIP certificate.
 	NewCA bool
 }
 
@@ -156,6 +156,9 @@ func (d *draft) newCluster(old raft.Configuration, self string, newCA bool) erro
 			kept := *a
 			kept.ListenersOnly = true
 			t.put(tableAuthorities, &kept)
+		}
+		if c := t.kmipCertificate(); c != nil && newCA {
+			t.remove(tableKMIPCertificates, c)
 		}
 		for k := range from[DomainKey](&t.view, tableDomainKeys, indexID, nil) {
 			t.put(tableDomainKeys, t.forRecoveryOnly(k))

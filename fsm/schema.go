@@ -66,6 +66,7 @@ var schema = sync.OnceValue(func() *schemata {
 		tableOf(tableGoneIdentities, index(indexID, (*GoneIdentity).primary)),
 		tableOf(tableIdentityParts, index(indexID, (*IdentityPart).primary)),
 		tableOf(tableAuthorities, index(indexID, (*Authority).primary)),
+		tableOf(tableKMIPCertificates, index(indexID, (*KMIPCertificate).primary)),
 		tableOf(tableNodes, index(indexID, (*Node).primary)),
 		tableOf(tableRemovedNodes, index(indexID, (*RemovedNode).primary)),
 		tableOf(tableJoinTokens, index(indexID, (*JoinToken).primary)),

@@ -70,6 +70,7 @@ func sections() []section {
 		later(tableSection(117, tableSecrets, (*Secret).primary, (*loader).takeSecret)),
 		later(tableSection(118, tableSecretVersions, (*SecretVersion).primary, (*loader).takeSecretVersion)),
 		later(tableSection(125, tableLogins, (*Login).primary, nil)),
+		later(tableSection(140, tableKMIPCertificates, (*KMIPCertificate).primary, nil)),
 	}
 }
 

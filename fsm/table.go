@@ -97,6 +97,7 @@ func commandRows() []commandRow {
 		command(applyPutDomainKey),
 		command(applyPutAuditHead, forgotten),
 		command(applyPutAuthority, forgotten),
+		command(applyPutKMIPCertificate, forgotten, since(LevelKMIPCertificate)),
 		command(applyPutJoinToken, forgotten),
 		command(applyAdmitNode, forgotten),
 		command(applyPutNode, forgotten),

@@ -130,6 +130,8 @@ func (s *Service) rewrapped(ctx context.Context, st *fsm.State, to *fsm.DomainKe
 		return s.reseal(ctx, from, to, servedBinding(item.ID, string(item.Material)), item.Blob)
 	case fsm.RewrapAuthority:
 		return s.reseal(ctx, from, to, AuthorityBinding(uint32(item.Was)), item.Blob)
+	case fsm.RewrapKMIPCertificate:
+		return s.reseal(ctx, from, to, KMIPCertificateBinding(st.KMIPCertificate().Cert), item.Blob)
 	}
 	return nil, fmt.Errorf("%w: unknown kind %d", hsm.ErrUnsupported, item.Kind)
 }

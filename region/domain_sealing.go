@@ -114,3 +114,8 @@ func accessKeyBinding(account, id string) []byte {
 func AuthorityBinding(version uint32) []byte {
 	return fmt.Appendf(nil, "cluster-authority\x00%d", version)
 }
+
+// KMIPCertificateBinding is what the sealed key of a KMIP certificate, DER, is bound to.
+func KMIPCertificateBinding(cert []byte) []byte {
+	return append([]byte("kmip-certificate\x00"), cert...)
+}

@@ -57,6 +57,8 @@ var heavyOperator = map[string]heavy{
 	"POST /v1/key-policy/reset":       refusedFor("give the ARN", `{"key":"`+strings.Repeat("k", 100_000)+`"}`),
 	"POST /v1/backup/bring-back":      refusedFor("give the ID or ARN", `{"key":"`+strings.Repeat("k", 100_000)+`"}`),
 	"POST /v1/certificates/approve":   refusedFor("there is no user", `{"user":"`+strings.Repeat("u", 100_000)+`"}`),
+	"GET /v1/kmip-certificate":        refusedFor("no KMIP certificate", ""),
+	"POST /v1/kmip-certificate":       refusedFor("at most", `{"add":[`+strings.Repeat(`"a",`, 1000)+`"a"]}`),
 	"POST /v1/services":               sends(`{"name":"ssm"}`),
 	"DELETE /v1/services/{name}":      refusedFor("error", ""),
 	"PUT /v1/quotas":                  sends(`{"name":"Aliases per KMS key","value":50}`),

@@ -94,6 +94,20 @@ groups:
         annotations:
           summary: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook_url: docs/operations/alerts.md#trentcertificateexpires
+      - alert: TrentKMIPCertificateExpires
+        expr: min by (region) (trent_kmip_certificate_expiry_timestamp_seconds) - time() < 120 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The region's KMIP certificate expires in {{ $value | humanizeDuration }}"
+          runbook_url: docs/operations/alerts.md#trentkmipcertificateexpires
+      - alert: TrentClientCertificateExpires
+        expr: min by (region, account) (trent_client_certificate_expiry_timestamp_seconds) - time() < 30 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A client certificate of account {{ $labels.account }} expires in {{ $value | humanizeDuration }}"
+          runbook_url: docs/operations/alerts.md#trentclientcertificateexpires
       - alert: TrentSnapshotOld
         # For a snapshot each day. Set it to twice the interval in your backup block.
         expr: time() - max by (region) (trent_snapshot_last_success_timestamp_seconds) > 2 * 86400

@@ -20,6 +20,8 @@ tests:
       - {series: 'trent_audit_red{instance="n1"}', values: '0x180'}
       - {series: 'trent_audit_free_bytes{instance="n1"}', values: '90000000000-100000x180'}
       - {series: 'trent_certificate_expiry_timestamp_seconds{instance="n1",listener="api"}', values: '1728000x180'}
+      - {series: 'trent_kmip_certificate_expiry_timestamp_seconds{instance="n1"}', values: '10454400x180'}
+      - {series: 'trent_client_certificate_expiry_timestamp_seconds{instance="n1",account="111122223333"}', values: '2678400x180'}
       - {series: 'trent_snapshot_last_success_timestamp_seconds{instance="n1"}', values: '0x180'}
       - {series: 'trent_kms_seconds_until_key_material_expiration{account="111122223333",key_id="k"}', values: '8640000-60x180'}
       - {series: 'trent_quota_requests_total{account="111122223333",quota="q",outcome="granted"}', values: '0+600x180'}
@@ -111,6 +113,8 @@ tests:
       - {series: 'trent_volume_inodes{instance="n1",volume="data"}', values: '65536x120'}
       - {series: 'trent_audit_free_bytes{instance="n1"}', values: '9000000000-4000000x120'}
       - {series: 'trent_certificate_expiry_timestamp_seconds{instance="n1",listener="api"}', values: '432000x120'}
+      - {series: 'trent_kmip_certificate_expiry_timestamp_seconds{instance="n1"}', values: '10281600x120'}
+      - {series: 'trent_client_certificate_expiry_timestamp_seconds{instance="n1",account="111122223333"}', values: '2505600x120'}
       - {series: 'trent_snapshot_last_success_timestamp_seconds{instance="n1"}', values: '-200000x120'}
       - {series: 'trent_backup_unshipped_age_seconds{instance="n1"}', values: '0+60x120'}
       - {series: 'trent_backup_covered_timestamp_seconds{instance="n1"}', values: '0x120'}
@@ -154,6 +158,8 @@ tests:
           - {labels: '{alertname="TrentAuditVolumeFull"}', value: 1}
           - {labels: '{alertname="TrentAuditVolumeFills"}', value: 1}
           - {labels: '{alertname="TrentCertificateExpires"}', value: 1}
+          - {labels: '{alertname="TrentKMIPCertificateExpires"}', value: 1}
+          - {labels: '{alertname="TrentClientCertificateExpires"}', value: 1}
           - {labels: '{alertname="TrentSnapshotOld"}', value: 1}
           - {labels: '{alertname="TrentBackupBehind"}', value: 1}
           - {labels: '{alertname="TrentBackupSilent"}', value: 1}

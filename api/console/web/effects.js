@@ -123,6 +123,7 @@ export const readsMetadata = {
     'GetClientSettings',
     'GetDebugBundle',
     'GetDomainKeyRotation',
+    'GetKMIPCertificate',
     'GetPruneBasis',
     'GetStatus',
     'GetUsage',

@@ -26,7 +26,7 @@ func Command() *cobra.Command {
 	cmd := cli.Group("operator", "Set up and manage nodes and regions", initCommand(), accountCommand(), joinCommand(), joinTokenCommand(), envCommand(), checkCommand(), membersCommand(), nodesCommand(), removeCommand(), stepDownCommand(),
 		setBackTimeCommand(), statusCommand(), snapshotCommand(), backupCommand(), hsmCommand(), sealCommand(), quotasCommand(), guardrailCommand(), rotateCommand(), recoveryKeyCommand(), operatorsCommand(), confirmationsCommand(), xksCommand(), recoverCommand(), debugCommand(),
 		regionCommand(), podCommand(), resetKeyPolicyCommand(),
-		approveCertificateCommand())
+		approveCertificateCommand(), kmipCertificateCommand())
 	cmd.Example = "  trent operator status\n  trent operator members\n  trent operator snapshot save region.snapshot"
 	cmd.AddCommand(formerCommands()...)
 	return cmd

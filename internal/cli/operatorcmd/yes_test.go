@@ -76,6 +76,7 @@ func TestNoOptionStandsForYes(t *testing.T) {
 	}
 	values := map[string]string{
 		"--config": conf, "--socket": socket, "--endpoint": remote.URL, "--format": "json", "--recovery-key": public,
+		"--add-name": "a.example", "--drop-name": "b.example",
 	}
 	for _, cmd := range withYes(Command()) {
 		if cmd.Name() == "remove-cluster" { // it acts in a target: see TestPruneAndRemoveCluster

@@ -39,9 +39,9 @@ const (
 	Vault = "vault"
 )
 
-// Listeners returns the address at which the node serves a protocol, "" if it does not. host is the
-// one by which the caller has reached the node.
-type Listeners func(protocol, host string) string
+// Listeners describes the node's listener for a protocol. host is the one by which the caller has
+// reached the node.
+type Listeners func(protocol, host string) ListenerOutput
 
 // API returns the table of operations.
 func API(service *region.Service, listeners Listeners) *jsonapi.API {
@@ -104,13 +104,19 @@ type ListenerInput struct {
 // serve it.
 type ListenerOutput struct {
 	Address string `wire:"Address" default:""`
+	// CA and ServerCertificate are a KMIP listener's, in PEM. CA is "" if the node does not have it.
+	CA                string `wire:"CA" default:""`
+	ServerCertificate string `wire:"ServerCertificate" default:""`
 }
 
 func (r *request) listener(_ context.Context, in *ListenerInput) (*ListenerOutput, error) {
-	return &ListenerOutput{r.address(in.Protocol)}, nil
+	out := r.listeners(in.Protocol, r.parts.Host())
+	return &out, nil
 }
 
-func (r *request) address(protocol string) string { return r.listeners(protocol, r.parts.Host()) }
+func (r *request) address(protocol string) string {
+	return r.listeners(protocol, r.parts.Host()).Address
+}
 
 // find returns a user or role as it is now, nil if there is none, to a caller who may read it.
 func (r *request) find(ctx context.Context, of fsm.IdentityType, name string) (*fsm.Identity, error) {

@@ -139,7 +139,20 @@ func (m *message) Authenticate(_ context.Context, r *pipeline.Request) (*region.
 	if m.known = err == nil; caller == nil && errors.Is(err, fault.UnrecognizedClientException) {
 		m.refused()
 	}
+	if caller != nil && err != nil {
+		m.noteExpiry(r, caller)
+	}
 	return caller, err
+}
+
+// noteExpiry tells the operator of a certificate that has expired, since appliances seldom say why
+// they get no key.
+func (m *message) noteExpiry(r *pipeline.Request, caller *region.Caller) {
+	_, held := r.Call.State.CredentialHolder(fsm.CredentialCertificate, m.digest[:])
+	if held != nil && held.Active {
+		m.warn("expired", "KMIP: a client's certificate has expired; see 'trent kmip renew'", "client", m.client.Addr,
+			"user", caller.ARN, "certificate", held.ID, "expired", region.Millis(held.ExpiresAt))
+	}
 }
 
 // Translate implements pipeline.Protocol.

@@ -132,11 +132,11 @@ func TestConnections(t *testing.T) {
 	_, _, dir := l.enrol("nas")
 
 	cfg := l.tls(dir)
-	cfg.MaxVersion, cfg.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}
+	cfg.MaxVersion, cfg.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}
 	if _, err := tls.Dial("tcp", l.kmip, cfg); err == nil {
 		t.Error("a handshake without a common cipher suite succeeds")
 	}
-	l.logs("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256")
+	l.logs("TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256")
 
 	raw := testutil.Must(net.Dial("tcp", l.kmip))(t)
 	defer func() { _ = raw.Close() }()

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
@@ -23,7 +24,8 @@ func TestAlertsOfKeyStores(t *testing.T) {
 	proxy, c, address, ca := servesXKS(t)
 	f := nodetest.Config(t)
 	f.Routes = []config.Route{{Host: "localhost", Address: address, CAFile: ca}}
-	user := nodetest.Serve(t, f)
+	user := nodetest.Serve(t, withKMIP(f))
+	putClient(t, user, "nas", time.Now().AddDate(1, 0, 0), true)
 	user.Node.Work()
 	l := &storeLab{t: t, Client: user.KMS()}
 	l.id = testutil.Must(l.CreateCustomKeyStore(t.Context(), &kms.CreateCustomKeyStoreInput{

@@ -1,13 +1,17 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,6 +26,10 @@ type certificate struct {
 	cert, key string
 	// issue makes a certificate that has no files.
 	issue func(context.Context) (*tls.Certificate, error)
+	// lasting is set for KMIP. It returns the certificate that the region keeps, DER, or nil while
+	// there is none. issue returns that one then, which may lack some of the names in needs.
+	lasting func() []byte
+	needs   []string
 
 	mu      sync.Mutex
 	loaded  *tls.Certificate
@@ -62,12 +70,12 @@ func (c *certificate) get(hello *tls.ClientHelloInfo) (*tls.Certificate, error) 
 // issueTimeout bounds the issuing of a certificate.
 const issueTimeout = 10 * time.Second
 
-// issued is get for a certificate without files. It is renewed after a third of its life, and no handshake waits for that.
+// issued is get for a certificate without files.
 func (c *certificate) issued(handshake bool) (*tls.Certificate, error) {
 	c.mu.Lock()
-	have := c.loaded
+	have, failed := c.loaded, c.failure != nil
 	c.mu.Unlock()
-	if have != nil && (handshake || !renewalDue(have.Leaf, time.Now())) {
+	if have != nil && !c.outdated(have.Leaf, handshake, failed) {
 		return have, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), issueTimeout)
@@ -84,7 +92,47 @@ func (c *certificate) issued(handshake bool) (*tls.Certificate, error) {
 	return c.loaded, nil
 }
 
-// renewalDue is also true of a certificate that was issued while the clock was ahead.
+// outdated reports whether to call issue. No handshake waits for a renewal. One does wait for the
+// region's new certificate, so that all nodes change together, unless that has failed already.
+func (c *certificate) outdated(leaf *x509.Certificate, handshake, failed bool) bool {
+	if kept := c.kept(); kept != nil {
+		return !bytes.Equal(kept, leaf.Raw) && (!handshake || !failed)
+	}
+	return !handshake && renewalDue(leaf, time.Now())
+}
+
+// kept returns the certificate that the region keeps for the listener, nil if it keeps none.
+func (c *certificate) kept() []byte {
+	if c.lasting == nil {
+		return nil
+	}
+	return c.lasting()
+}
+
+// leaf returns the certificate that the next handshake shows, unless its key cannot be opened.
+func (c *certificate) leaf() *x509.Certificate {
+	c.mu.Lock()
+	leaf := c.loaded.Leaf
+	c.mu.Unlock()
+	if kept := c.kept(); kept != nil && !bytes.Equal(kept, leaf.Raw) {
+		if next, err := x509.ParseCertificate(kept); err == nil {
+			return next
+		}
+	}
+	return leaf
+}
+
+// missingNames returns the listener's names that the region's certificate lacks.
+func (c *certificate) missingNames() []string {
+	if c.kept() == nil {
+		return nil
+	}
+	leaf := c.leaf()
+	return slices.DeleteFunc(slices.Clone(c.needs), func(name string) bool { return leaf.VerifyHostname(name) == nil })
+}
+
+// renewalDue is true after a third of a certificate's life. It is also true of one that was issued
+// while the clock was ahead.
 func renewalDue(leaf *x509.Certificate, now time.Time) bool {
 	age := now.Sub(leaf.NotBefore)
 	return age < 0 || age >= leaf.NotAfter.Sub(leaf.NotBefore)/3
@@ -98,29 +146,32 @@ func (c *certificate) readAgain() {
 }
 
 // expires returns when the certificate in use expires.
-func (c *certificate) expires() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.loaded.Leaf.NotAfter
-}
+func (c *certificate) expires() time.Time { return c.leaf().NotAfter }
+
+// lastingNotice is how long before its end the region's KMIP certificate needs attention.
+const lastingNotice = 180 * 24 * time.Hour
 
 // trouble returns the operator's warning about the certificate, "" if all is well. Certificates are usually renewed with a third of their
 // life left, so with a fifth left something is wrong.
 func (c *certificate) trouble(now time.Time) string {
+	leaf, lasts := c.leaf(), c.kept() != nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	leaf := c.loaded.Leaf
 	left, life := leaf.NotAfter.Sub(now), leaf.NotAfter.Sub(leaf.NotBefore)
 	switch until := leaf.NotAfter.UTC().Format(time.RFC3339); {
 	case left <= 0:
 		return "it expired on " + until + ": clients refuse it"
 	case now.Before(leaf.NotBefore):
 		return "it is valid only from " + leaf.NotBefore.UTC().Format(time.RFC3339) + ": clients refuse it. Check the clocks"
+	case c.failure != nil && lasts:
+		return fmt.Sprintf("the region's new one could not be loaded; the old one stays in use: %v", c.failure)
 	case c.failure != nil && c.issue != nil:
 		return fmt.Sprintf("it could not be renewed; the old one stays in use until %s: %v", until, c.failure)
 	case c.failure != nil:
 		return fmt.Sprintf("the files changed and cannot be used; the old certificate stays in use until %s: %v", until, c.failure)
-	case left < life/5:
+	case lasts && left < lastingNotice:
+		return "it expires on " + until + ", and only an operator replaces it"
+	case !lasts && left < life/5:
 		return "it expires on " + until + " and was not renewed"
 	}
 	return ""
@@ -144,10 +195,22 @@ func (a *certificates) add(listener string, c *certificate) {
 // each calls f for every certificate.
 func (a *certificates) each(f func(listener string, c *certificate)) {
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	for name, c := range a.all {
+	all := maps.Clone(a.all)
+	a.mu.Unlock()
+	for name, c := range all {
 		f(name, c)
 	}
+}
+
+// lastingUntil returns when the region's KMIP certificate expires, the zero time if no listener
+// shows it.
+func (a *certificates) lastingUntil() (until time.Time) {
+	a.each(func(_ string, c *certificate) {
+		if c.kept() != nil {
+			until = c.expires().UTC()
+		}
+	})
+	return until
 }
 
 // follow checks the certificates until ctx ends. It logs each problem once.
@@ -159,6 +222,9 @@ func (a *certificates) follow(ctx context.Context, log *slog.Logger) {
 		a.each(func(listener string, c *certificate) {
 			_, _ = c.get(nil) // trouble reports what is wrong with a renewed file
 			last, trouble := said[listener], c.trouble(time.Now())
+			if missing := c.missingNames(); trouble == "" && len(missing) > 0 {
+				trouble = "it lacks the names " + strings.Join(missing, ", ") + ": see 'trent operator kmip-certificate replace --help'"
+			}
 			if notify.Changed(&last, trouble) && trouble != "" {
 				log.Warn("the certificate of a listener needs attention", "listener", listener, "file", c.cert, "trouble", trouble)
 			}
@@ -172,18 +238,28 @@ func (a *certificates) follow(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// certificateExpiry describes the metric of certificates.
-var certificateExpiry = prometheus.NewDesc("trent_certificate_expiry_timestamp_seconds",
-	"Unix time at which a listener's certificate expires.", []string{"listener"}, nil)
+// The metrics of certificates. The region's KMIP certificate has its own too, for an earlier alert.
+var (
+	certificateExpiry = prometheus.NewDesc("trent_certificate_expiry_timestamp_seconds",
+		"Unix time at which a listener's certificate expires.", []string{"listener"}, nil)
+	kmipCertificateExpiry = prometheus.NewDesc("trent_kmip_certificate_expiry_timestamp_seconds",
+		"Unix time at which the region's KMIP certificate expires.", nil, nil)
+)
 
 // Describe implements prometheus.Collector.
-func (a *certificates) Describe(to chan<- *prometheus.Desc) { to <- certificateExpiry }
+func (a *certificates) Describe(to chan<- *prometheus.Desc) {
+	to <- certificateExpiry
+	to <- kmipCertificateExpiry
+}
 
 // Collect implements prometheus.Collector.
 func (a *certificates) Collect(to chan<- prometheus.Metric) {
 	a.each(func(listener string, c *certificate) {
 		to <- prometheus.MustNewConstMetric(certificateExpiry, prometheus.GaugeValue, float64(c.expires().Unix()), listener)
 	})
+	if until := a.lastingUntil(); !until.IsZero() {
+		to <- prometheus.MustNewConstMetric(kmipCertificateExpiry, prometheus.GaugeValue, float64(until.Unix()))
+	}
 }
 
 // ReadCertificatesAt makes each SIGHUP read the certificates again while the node runs. Endpoint policies are checked every second anyway.

@@ -74,7 +74,7 @@ func (n *Node) settingsOf(l *openAddress, reached string) (*operator.ClientSetti
 }
 
 // clientListener implements enrolment.Listeners with the open listeners. Public ones come first.
-func (n *Node) clientListener(protocol, reached string) string {
+func (n *Node) clientListener(protocol, reached string) (out enrolment.ListenerOutput) {
 	serves := map[string]string{enrolment.KMIP: config.ServesKMIP, enrolment.Vault: config.ServesVault}[protocol]
 	if protocol == enrolment.Vault && n.vaultOnAPI.Load() {
 		serves = config.ServesAPI
@@ -86,36 +86,55 @@ func (n *Node) clientListener(protocol, reached string) string {
 		}
 	}
 	if open == nil {
-		return ""
+		return out
 	}
 	first := slices.MinFunc(open, func(a, b *openAddress) int {
 		return cmp.Or(strings.Compare(a.EndpointID, b.EndpointID), strings.Compare(a.Name, b.Name))
 	})
 	s, _ := n.settingsOf(first, reached) // the address is known even if the certificate cannot be read now
-	switch {
-	case s == nil:
-		return ""
-	case protocol == enrolment.KMIP:
-		return strings.TrimPrefix(s.Endpoint, "https://")
+	if s == nil {
+		return out
 	}
-	return s.Endpoint
+	if protocol != enrolment.KMIP {
+		return enrolment.ListenerOutput{Address: s.Endpoint}
+	}
+	out.Address, out.CA = strings.TrimPrefix(s.Endpoint, "https://"), s.CA
+	n.certificates.each(func(listener string, c *certificate) {
+		if listener == first.Name {
+			out.ServerCertificate = encodePEM([][]byte{c.leaf().Raw})
+		}
+	})
+	return out
 }
 
-// clientNames returns the names and addresses at which clients may reach a listener, the best one first.
-func clientNames(cfg *config.File, l *config.Listener) []string {
-	names := slices.Clone(l.Names)
+// boundHost returns the host of a listener's address, "" if it listens on all.
+func boundHost(l *config.Listener) string {
 	host, _, _ := net.SplitHostPort(l.Address) // checked with the configuration
-	ip := net.ParseIP(host)
-	everywhere := host == "" || ip != nil && ip.IsUnspecified()
-	if everywhere && cfg.Cluster != nil {
+	if net.ParseIP(host).IsUnspecified() {
+		return ""
+	}
+	return host
+}
+
+// configuredNames returns the names of clientNames that the configuration gives.
+func configuredNames(cfg *config.File, l *config.Listener) []string {
+	names := slices.Clone(l.Names)
+	if host := boundHost(l); host != "" {
+		return append(names, host)
+	}
+	if cfg.Cluster != nil {
 		if advertised, _, err := net.SplitHostPort(clusterAddress(cfg)); err == nil && advertised != "" {
 			names = append(names, advertised)
 		}
 	}
-	if !everywhere {
-		names = append(names, host)
-	}
-	if name, err := os.Hostname(); err == nil && everywhere && config.HostName(name) {
+	return names
+}
+
+// clientNames returns the names and addresses at which clients may reach a listener, the best one
+// first.
+func clientNames(cfg *config.File, l *config.Listener) []string {
+	names := configuredNames(cfg, l)
+	if name, err := os.Hostname(); err == nil && boundHost(l) == "" && config.HostName(name) {
 		names = append(names, name)
 	}
 	names = append(names, "127.0.0.1", "::1", "localhost")

@@ -126,3 +126,8 @@ func (n *Node) OutdatePeerBackups() {
 
 // AgeRefusedDeletion makes the next attempt to delete due.
 func (n *Node) AgeRefusedDeletion() { n.pruning.refused = n.pruning.refused.Add(-deleteAgain) }
+
+// CertificateTrouble returns the warning about a listener's certificate at a time.
+func (n *Node) CertificateTrouble(listener string, at time.Time) string {
+	return n.certificates.all[listener].trouble(at)
+}

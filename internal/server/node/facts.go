@@ -44,7 +44,11 @@ func (n *Node) facts(ctx context.Context) (*operator.Facts, error) {
 		return nil, err
 	}
 	readStores(f, families)
+	f.KMIPCertificateUntil = n.certificates.lastingUntil()
 	n.certificates.each(func(_ string, c *certificate) {
+		if c.kept() != nil {
+			return
+		}
 		if until := c.expires().UTC(); f.CertificateUntil.IsZero() || until.Before(f.CertificateUntil) {
 			f.CertificateUntil, f.CertificateRenews = until, c.issue != nil
 		}

@@ -84,7 +84,9 @@ func (n *Node) OpenAddress(l config.Listener, h http.Handler) (*Listener, error)
 		ln = newGate(ln, l.Address, network.Listen, n.log.With("listener", l.Name))
 	}
 	var certs *certificate
-	if l.Issued {
+	if showsKMIPCertificate(&l) {
+		certs = n.kmipCertificate(&l)
+	} else if l.Issued {
 		names := clientNames(n.cfg, &l)
 		certs = &certificate{issue: func(ctx context.Context) (*tls.Certificate, error) { return n.members.ListenerCertificate(ctx, names) }}
 	}

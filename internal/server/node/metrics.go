@@ -63,7 +63,7 @@ func registerNodeMetrics(n *Node) {
 			func() float64 { return float64(n.saved.Load()) })
 	}
 	n.metrics.MustRegister(&n.certificates, reachedHSMs{n}, n.volumes, riskCollector{n}, backupCollector{n})
-	n.metrics.MustRegister(storageCollector{n.cluster.State})
+	n.metrics.MustRegister(storageCollector{n.cluster.State}, clientExpiryCollector{n.cluster.State})
 	n.metrics.MustRegister(newExpiryCollector(n.cfg.Region, n.cluster.State, n.service.Now))
 	n.metrics.MustRegister(&raftCollector{status: n.cluster.Status, metrics: raftMetrics()})
 	if n.regions != nil {

@@ -244,6 +244,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 	n.serveAudit()
 	n.serveFacts()
 	n.serveRisks()
+	n.serveKMIPNames()
 	n.members.ServeAtNode(membership.MethodDrain, n.drainForRemoval)
 	n.servePort()
 	if err := n.openRegions(); err != nil {

@@ -79,9 +79,8 @@ func (n *Node) comingToKeys(st *fsm.State, until int64) iter.Seq[coming] {
 // comingToUsers yields the expiry of the client certificates that are active.
 func comingToUsers(st *fsm.State) iter.Seq[coming] {
 	return func(yield func(coming) bool) {
-		for user, c := range st.Credentials() {
-			if c.Kind == fsm.CredentialCertificate && c.Active &&
-				!yield(coming{detailType: comingCertificate, at: c.ExpiresAt, user: user, named: [2]string{"certificate-id", c.ID}}) {
+		for user, c := range activeCertificates(st) {
+			if !yield(coming{detailType: comingCertificate, at: c.ExpiresAt, user: user, named: [2]string{"certificate-id", c.ID}}) {
 				return
 			}
 		}
@@ -93,6 +92,10 @@ func comingToNode(f *operator.Facts) iter.Seq[coming] {
 	return func(yield func(coming) bool) {
 		if !f.CertificateUntil.IsZero() && !f.CertificateRenews &&
 			!yield(coming{detailType: comingCertificate, at: f.CertificateUntil.UnixMilli(), named: [2]string{"node-id", f.ID}}) {
+			return
+		}
+		if until := f.KMIPCertificateUntil; !until.IsZero() &&
+			!yield(coming{detailType: comingCertificate, at: until.UnixMilli(), named: [2]string{"protocol", "kmip"}}) {
 			return
 		}
 		for id, store := range f.External {

@@ -1,15 +1,9 @@
 package node
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/trentkms/trent/api/facts"
 	"github.com/trentkms/trent/region/policy"
 )
-
-// maxListedGuardrails keeps a finding readable in a region with many accounts.
-const maxListedGuardrails = 10
 
 func (n *Node) guardrailsOpenToSecrets() string {
 	var found []string
@@ -28,12 +22,7 @@ func (n *Node) guardrailsOpenToSecrets() string {
 			}
 		}
 	}
-	what := "Guard rails that restrict kms:Decrypt but not secrets"
-	if len(found) > maxListedGuardrails {
-		slices.Sort(found)
-		what, found = fmt.Sprintf("%s (%d of %d)", what, maxListedGuardrails, len(found)), found[:maxListedGuardrails]
-	}
-	return listOf(what, found)
+	return listOfFirst("Guard rails that restrict kms:Decrypt but not secrets", found)
 }
 
 func (n *Node) endpointsOpenToSecrets() string {

@@ -54,7 +54,16 @@ var riskTable = []risk{
 	{"endpoint_omits_secrets", ofNode, (*Node).endpointsOpenToSecrets,
 		"Add secrets:* beside the kms: actions; no restart is needed. 'trent access check --type EndpointPolicy FILE' names the statement."},
 	{"certificate_expiring", ofNode, (*Node).expiringCertificates,
-		"Replace a listener's certificate files; no restart is needed. Trent renews its own: the node's log says why it could not."},
+		"Replace a listener's certificate files; no restart is needed. For the region's KMIP certificate, run " +
+			"'trent operator kmip-certificate replace'. Trent renews its others: the node's log says why it could not."},
+	{"client_certificate_expiring", ofRegion, (*Node).expiringClientCertificates,
+		"In the client's account, run 'trent kmip renew', install the new certificate, then run 'trent kmip retire'."},
+	{"kmip_certificate_temporary", ofNode, (*Node).temporaryKMIPCertificates,
+		"Upgrade all nodes to 0.4.0 or later; the region then makes a lasting one. If they are, the node's log says why it could not."},
+	{"kmip_name_missing", ofNode, (*Node).missingKMIPNames,
+		"Once all nodes have joined, run 'trent operator kmip-certificate replace'. Clients that pin the certificate must then trust the new one."},
+	{"kmip_key_on_removed_node", ofNode, (*Node).kmipKeyOnRemovedNodes,
+		"Rotate the domain key, then run 'trent operator kmip-certificate replace'. Clients that pin the certificate must then trust the new one."},
 }
 
 // listOf returns a finding about items, "" if there are none.
@@ -64,6 +73,18 @@ func listOf(what string, items []string) string {
 	}
 	slices.Sort(items)
 	return what + ": " + strings.Join(items, ", ") + "."
+}
+
+// maxListed keeps a finding readable in a large region.
+const maxListed = 10
+
+// listOfFirst is listOf for what can be many.
+func listOfFirst(what string, items []string) string {
+	if len(items) > maxListed {
+		slices.Sort(items)
+		what, items = fmt.Sprintf("%s (%d of %d)", what, maxListed, len(items)), items[:maxListed]
+	}
+	return listOf(what, items)
 }
 
 func (n *Node) noRecoveryKey() string {

@@ -45,6 +45,7 @@ type Node interface {
 	bringBackNode
 	quotasNode
 	auditNode
+	kmipCertificateNode
 }
 
 // AdminError is the body of every failure.

@@ -71,8 +71,8 @@ func TestRows(t *testing.T) {
 func TestWhatOneOperatorMayDo(t *testing.T) {
 	want := []string{
 		"ApproveCertificate", "ConfirmAct", "CreateAccount", "CreateServedCredential", "CreateServedStore", "CreateService",
-		"DeleteGuardrail", "PutGuardrail", "PutServedKey", "PutServedPolicy", "SetHomeRegion", "ShareIdentities",
-		"TrustRegion", "UnblockServedStore", "WithdrawAct",
+		"DeleteGuardrail", "PutGuardrail", "PutServedKey", "PutServedPolicy", "ReplaceKMIPCertificate", "SetHomeRegion",
+		"ShareIdentities", "TrustRegion", "UnblockServedStore", "WithdrawAct",
 	}
 	var alone []string
 	for _, o := range All() {

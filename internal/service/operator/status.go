@@ -105,6 +105,9 @@ type Facts struct {
 	CertificateUntil time.Time `json:"certificateUntil,omitzero"`
 	// CertificateRenews says that this certificate comes from the region's authority and renews by itself.
 	CertificateRenews bool `json:"certificateRenews,omitempty"`
+	// KMIPCertificateUntil is when the region's KMIP certificate expires, if the node shows it. The
+	// two members above leave it out.
+	KMIPCertificateUntil time.Time `json:"kmipCertificateUntil,omitzero"`
 	// Served and External count the requests of served key stores, by name, and of the proxies of custom key stores, by id.
 	Served   map[string]*StoreFacts `json:"served,omitempty"`
 	External map[string]*StoreFacts `json:"external,omitempty"`

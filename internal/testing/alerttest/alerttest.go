@@ -204,5 +204,7 @@ func (s *Scrapes) check(t testing.TB, all ...expectation) {
 // token file.
 func NeedsMachine(alert string) bool {
 	return strings.HasPrefix(alert, "TrentXks") ||
-		slices.Contains([]string{"TrentServedSlow", "TrentCertificateExpires", "TrentSealFails"}, alert)
+		slices.Contains([]string{
+			"TrentServedSlow", "TrentCertificateExpires", "TrentKMIPCertificateExpires", "TrentClientCertificateExpires", "TrentSealFails",
+		}, alert)
 }
