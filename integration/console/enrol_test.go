@@ -121,7 +121,10 @@ func enrolKMIP(t *testing.T, s *trenttest.Server, p *tab, listener string) {
 		t.Errorf("the certificate is not signed by its key: %v", err)
 	}
 	ca := x509.NewCertPool()
-	ca.AppendCertsFromPEM([]byte(eval[string](p, `fetch(document.querySelector('[download]').href).then((r) => r.text())`, awaited)))
+	ca.AppendCertsFromPEM([]byte(p.download("Download ca.pem")))
+	if _, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: ca, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
+		t.Errorf("ca.pem does not verify the client's certificate: %v", err)
+	}
 	p.press("Close")
 	create := func(pair tls.Certificate) error {
 		config := &tls.Config{RootCAs: ca, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}

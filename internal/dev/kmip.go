@@ -14,6 +14,7 @@ import (
 	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/certfile"
 	"github.com/trentkms/trent/internal/client/clientenv"
 	"github.com/trentkms/trent/internal/client/kmipenrol"
 	"github.com/trentkms/trent/internal/server/node"
@@ -47,10 +48,16 @@ func (o *Options) openKMIP(ctx context.Context, out io.Writer, env clientenv.Env
 	server := net.JoinHostPort(host, strconv.Itoa(all[0][0].Addr().(*net.TCPAddr).Port))
 	dir := filepath.Join(nodes[0].Config().DataDir, "kmip")
 	api.Start()
-	if err := enrolClient(ctx, env, dir); err != nil {
+	identity, err := enrolClient(ctx, env, dir)
+	if err != nil {
 		return nil, fmt.Errorf("--kmip: %w", err)
 	}
-	if err := kmipenrol.WriteSettings(dir, server, []byte(nodes[0].Authorities())); err != nil {
+	authority, err := certfile.Parse([]byte(nodes[0].Authorities()), "")
+	if err != nil {
+		return nil, fmt.Errorf("--kmip: %w", err)
+	}
+	ca, _ := identity.CAFile(authority.Certificates, dir)
+	if err := kmipenrol.WriteSettings(dir, server, ca); err != nil {
 		return nil, fmt.Errorf("--kmip: %w", err)
 	}
 	_, _ = fmt.Fprintf(out, "KMIP is served on %s. The files of a client are in %s, and its keyring is %s.\n\n", server, dir, kmipenrol.Alias(kmipClient))
@@ -58,10 +65,10 @@ func (o *Options) openKMIP(ctx context.Context, out io.Writer, env clientenv.Env
 }
 
 // enrolClient enrols the client at the first start, and gives it a new certificate if its files are gone.
-func enrolClient(ctx context.Context, env clientenv.Env, dir string) error {
+func enrolClient(ctx context.Context, env clientenv.Env, dir string) (*kmipenrol.Identity, error) {
 	api, err := awsclient.At(env.Endpoint, env.Region, sigv4.Credentials{AccessKeyID: env.KeyID, SecretAccessKey: env.Secret}, env.CAFile)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer api.HTTP.CloseIdleConnections()
 	api.HTTP.Transport.(*http.Transport).Proxy = nil
@@ -70,7 +77,7 @@ func enrolClient(ctx context.Context, env clientenv.Env, dir string) error {
 	identity, unread := kmipenrol.ReadIdentity(certificate, key)
 	switch {
 	case errors.Is(err, kmipenrol.ErrEnrolled) && unread == nil:
-		return nil
+		return identity, nil
 	case errors.Is(err, kmipenrol.ErrEnrolled):
 		_, err = c.MakeRoom(ctx)
 	}
@@ -81,5 +88,5 @@ func enrolClient(ctx context.Context, env clientenv.Env, dir string) error {
 	if err == nil {
 		_, err = c.Pin(ctx, identity)
 	}
-	return err
+	return identity, err
 }

@@ -153,6 +153,9 @@ export async function kmipClient(user) {
       const Arn = user?.Arn ?? await arnOf(UserName);
       const sha256 = await fingerprint(identity.certificate);
       const CertificateBody = await certificateBody(identity, Arn);
+      const { CA } = await enrolment('GetClientListener', { Protocol: 'kmip' });
+      // Some appliances verify both ends with one file, and a certificate made here is its own issuer.
+      const ca = CA && CA + (identity.privateKey ? pem('CERTIFICATE', identity.certificate) : '');
       const c = await (renewal ? renew(UserName, CertificateBody)
         : enrolment('EnrolKMIPClient', { Name: UserName, Keyring: textIn(form, 'keyring'), CertificateBody, ExistingUser: Boolean(user) }));
       result = () => {
@@ -160,8 +163,10 @@ export async function kmipClient(user) {
         show(`Enter these in ${UserName}`, identity.privateKey && notice('The private key exists only in this dialog. Download it now.'),
           facts([['Server', listener(c.Address, 'KMIP')],
             ['Valid until', day(readCertificate(identity.certificate).expires)], ['SHA-256', copyable(sha256, 'the SHA-256')]]),
-          h('div', { class: 'actions' }, identity.privateKey && [file('client.key', identity.privateKey), file('client.pem', pem('CERTIFICATE', identity.certificate))], caFile()),
-          h('small', null, 'ca.pem is the region’s CA. If the listener has a certificate of another CA, enter that CA instead.'),
+          h('div', { class: 'actions' }, identity.privateKey && [file('client.key', identity.privateKey), file('client.pem', pem('CERTIFICATE', identity.certificate))],
+            ca ? file('ca.pem', ca) : caFile()),
+          !ca && h('small', null, 'ca.pem is the region’s CA. If the listener has a certificate of another CA, enter that CA instead.'),
+          !identity.privateKey && h('small', null, 'If the appliance verifies its own certificate with ca.pem, append its issuer’s.'),
           !c.Active && approval(Arn, c.CertificateId));
       };
     },

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,13 +19,11 @@ import (
 
 	"github.com/trentkms/trent/cluster/durable"
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/cmd/trent/textfile"
 	"github.com/trentkms/trent/internal/base/clientcert"
 	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/clientcmd"
 	"github.com/trentkms/trent/internal/client/awsclient"
-	"github.com/trentkms/trent/internal/client/enrolapi"
 	"github.com/trentkms/trent/internal/client/kmipenrol"
 	"github.com/trentkms/trent/internal/protocol/enrolment"
 )
@@ -57,8 +54,10 @@ type pinning struct {
 	api       *awsclient.Client
 	identity  *kmipenrol.Identity // nil until it is made
 	request   *x509.CertificateRequest
-	authority []byte
+	authority []*x509.Certificate
 	written   []string // the files of a new identity
+	listener  enrolment.ListenerOutput
+	dirGiven  bool
 }
 
 func (p *pinning) flags(cmd *cobra.Command, dir string) {
@@ -67,10 +66,10 @@ func (p *pinning) flags(cmd *cobra.Command, dir string) {
 	f.StringVar(&p.key, "key", "", "file with that certificate's key, which only signs the proof; without it an operator must approve")
 	f.StringVar(&p.pfxPasswordFile, "pfx-password-file", "", pfxPasswordUsage)
 	f.StringVar(&p.requestFile, "request", "", "file with the client's certificate signing request, which is signed")
-	f.StringVar(&p.dir, "dir", "", "folder for a new certificate, its key and the client's settings (default "+dir+")")
+	f.StringVar(&p.dir, "dir", "", "folder for a new certificate, its key, the CA file and the client's settings (default "+dir+")")
 	f.IntVar(&p.days, "days", kmipenrol.DefaultDays, "how long a new certificate is valid")
 	f.StringVar(&p.server, "server", "", "address of the KMIP listener (default: that of the node which answers)")
-	f.StringVar(&p.caFile, "ca-file", "", "file with the CA of the listener's certificate (default: AWS_CA_BUNDLE)")
+	f.StringVar(&p.caFile, "ca-file", "", "file with the CA of the listener's certificate (default: the node's answer, or else AWS_CA_BUNDLE)")
 }
 
 // prepare finds all mistakes of the command line before anything is changed.
@@ -78,7 +77,7 @@ func (p *pinning) prepare(name, dir string) (err error) {
 	if p.api, err = awsclient.FromEnvironment(); err != nil {
 		return err
 	}
-	p.dir, p.caFile = cmp.Or(p.dir, dir), cmp.Or(p.caFile, os.Getenv("AWS_CA_BUNDLE"))
+	p.dir, p.dirGiven = cmp.Or(p.dir, dir), p.dir != ""
 	if p.server != "" {
 		p.server = withPort(p.server)
 	}
@@ -96,7 +95,7 @@ func (p *pinning) prepare(name, dir string) (err error) {
 		p.request, err = kmipenrol.ReadRequest(p.requestFile)
 	}
 	if err == nil && p.caFile != "" {
-		p.authority, err = textfile.Read(p.caFile)
+		p.authority, err = readCA(p.caFile)
 	}
 	if err != nil {
 		return exit.Usage(err)
@@ -146,19 +145,18 @@ const noListener = "none: this node has no KMIP listener. Add one, or name anoth
 
 // report writes the settings beside a new key, and prints what to enter in the client.
 func (p *pinning) report(out io.Writer, c *kmipenrol.Client, id string, active bool) error {
-	if p.written != nil && p.request == nil {
-		if err := kmipenrol.WriteSettings(p.dir, p.server, p.authority); err != nil {
-			return err
-		}
-		if p.authority != nil {
-			p.caFile = filepath.Join(p.dir, kmipenrol.AuthorityFile)
-		}
-	}
 	cert := p.identity.Certificate
-	err := terminal.Say(out, "user         %s\nkeyring      %s\ncertificate  %s, valid until %s\nSHA-256      %s\n\nEnter these in the client:\n\n"+
+	ca, err := p.writeSettings(p.identity)
+	if err != nil {
+		return err
+	}
+	err = terminal.Say(out, "user         %s\nkeyring      %s\ncertificate  %s, valid until %s\nSHA-256      %s\n\nEnter these in the client:\n\n"+
 		"  server       %s\n  CA           %s\n  certificate  %s\n  private key  %s\n",
 		c.ARN, cmp.Or(c.Keyring, "none in this region"), id, cert.NotAfter.UTC().Format(time.DateOnly), clientcert.Fingerprint(cert.Raw),
-		cmp.Or(p.server, noListener), cmp.Or(p.caFile, "that of the listener's certificate"), p.certificate, cmp.Or(p.key, "its own"))
+		cmp.Or(p.server, noListener), ca, p.certificate, cmp.Or(p.key, "its own"))
+	if err == nil {
+		err = p.warnOfName(out)
+	}
 	if err == nil && !active {
 		err = terminal.Say(out, "\nThe certificate works once an operator has compared its SHA-256 with the client's, and run:\n\n"+
 			"  trent operator approve-certificate %s %s\n", c.ARN, id)
@@ -175,14 +173,17 @@ func (p *pinning) enrol(ctx context.Context, out io.Writer, name, keyring string
 	if err != nil {
 		return err
 	}
+	if err := p.findServer(ctx); err != nil {
+		return err
+	}
 	further := c.Enrolled && c.Keyring == ""
 	if further && p.identity == nil && p.request == nil {
 		have, err := c.Certificates(ctx)
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(have, kmipenrol.Pinned.Works) {
-			return p.addRegion(ctx, out, c, keyring)
+		if i := slices.IndexFunc(have, kmipenrol.Pinned.Works); i >= 0 {
+			return p.addRegion(ctx, out, c, keyring, have[i])
 		}
 	}
 	if err := p.checkDir(); err != nil {
@@ -204,7 +205,6 @@ func (p *pinning) enrol(ctx context.Context, out io.Writer, name, keyring string
 	case err != nil:
 		return err
 	}
-	p.server = cmp.Or(p.server, made.Address)
 	if err := p.report(out, c, made.CertificateID, made.Active); err != nil || !further {
 		return err
 	}
@@ -212,34 +212,21 @@ func (p *pinning) enrol(ctx context.Context, out io.Writer, name, keyring string
 }
 
 // addRegion gives a client of another region a keyring here. Its certificate works in all regions.
-func (p *pinning) addRegion(ctx context.Context, out io.Writer, c *kmipenrol.Client, keyring string) error {
-	made, err := c.Enrol(ctx, keyring, nil)
+func (p *pinning) addRegion(ctx context.Context, out io.Writer, c *kmipenrol.Client, keyring string, have kmipenrol.Pinned) error {
+	cert, _, err := clientcert.Parse([]byte(have.Body))
+	if err != nil {
+		return err
+	}
+	if _, err := c.Enrol(ctx, keyring, nil); err != nil {
+		return err
+	}
+	ca, err := p.writeSettings(&kmipenrol.Identity{Certificate: cert})
 	if err != nil {
 		return err
 	}
 	return terminal.Say(out, "user         %s\nkeyring      %s\n\nEnter these in the client:\n\n"+
 		"  server       %s\n  CA           %s\n  certificate  its present one\n"+ownKeys,
-		c.ARN, c.Keyring, cmp.Or(p.server, made.Address, noListener), cmp.Or(p.caFile, "that of the listener's certificate"))
-}
-
-// findServer asks the node for its listener, unless --server names one. An old node can renew
-// certificates, but not tell that.
-func (p *pinning) findServer(ctx context.Context) error {
-	if p.server != "" {
-		return nil
-	}
-	out, err := enrolapi.Call[enrolment.ListenerOutput](ctx, p.api, "GetClientListener", enrolment.ListenerInput{Protocol: enrolment.KMIP})
-	if errors.Is(err, enrolapi.ErrOldNode) {
-		at, err := url.Parse(p.api.Endpoint())
-		if err == nil {
-			p.server = withPort(at.Hostname())
-		}
-		return err
-	}
-	if err == nil {
-		p.server = out.Address
-	}
-	return err
+		c.ARN, c.Keyring, cmp.Or(p.server, noListener), ca)
 }
 
 func enrolCommand() *cobra.Command {

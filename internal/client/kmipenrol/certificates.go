@@ -37,6 +37,7 @@ const (
 type Identity struct {
 	Certificate *x509.Certificate
 	key         crypto.Signer
+	others      []*x509.Certificate // of the certificate's file
 }
 
 // ReadIdentity is ReadProtectedIdentity for files without a password.
@@ -54,7 +55,7 @@ func ReadProtectedIdentity(certificateFile, keyFile, password string) (*Identity
 	if err := clientcert.Check(pair.Certificate, nil, "", time.Now()); err != nil {
 		return nil, fmt.Errorf("%s: %w", certificateFile, err)
 	}
-	return &Identity{Certificate: pair.Certificate, key: pair.Key}, nil
+	return &Identity{Certificate: pair.Certificate, key: pair.Key, others: pair.Others}, nil
 }
 
 // MakeIdentity writes a new key and its certificate into a folder, and replaces no file. The key is
@@ -85,7 +86,7 @@ func MakeIdentity(dir, name string, days int) (*Identity, error) {
 		return nil, err
 	}
 	cert, err := x509.ParseCertificate(der)
-	return &Identity{cert, key}, err
+	return &Identity{Certificate: cert, key: key}, err
 }
 
 // ReadRequest reads a certificate signing request.
@@ -130,7 +131,7 @@ func certificatePEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// WriteSettings writes the server's authority, unless it is nil, and PyKMIP's settings, unless
+// WriteSettings writes the result of CAFile, unless it is nil, and PyKMIP's settings, unless
 // server is "".
 func WriteSettings(dir, server string, authority []byte) error {
 	if authority != nil {
