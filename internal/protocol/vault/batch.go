@@ -88,7 +88,7 @@ func (b *batch) allHaveContext() bool {
 func (b *batch) read(text []byte) (reference string, values map[string]json.RawMessage, err error) {
 	p, err := parseParams(text, &b.of.secrets)
 	if err != nil {
-		return "", nil, err
+		return "", nil, invalid("an item of batch_input is no JSON object")
 	}
 	reference = p.text("reference")
 	values = maps.Clone(b.shared)

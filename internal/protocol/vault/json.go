@@ -125,13 +125,16 @@ type params struct {
 	wipe   *[][]byte // gets all copies of values
 }
 
+// emptyList is also how PHP and Lua write an empty object.
+const emptyList = "[]"
+
 func parseParams(text []byte, wipe *[][]byte) (params, error) {
 	p := params{wipe: wipe}
 	if err := values.CheckJSON(text); err != nil {
 		return p, malformed("the request has more than %d values", values.Max)
 	}
 	var err error
-	if len(bytes.TrimSpace(text)) > 0 {
+	if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && string(trimmed) != emptyList {
 		err = json.Unmarshal(text, &p.values)
 	}
 	for _, v := range p.values {
@@ -199,7 +202,11 @@ func (p *params) refuse(name, reason string) {
 }
 
 func (p *params) decode(name, kind string, to any) {
-	if v := p.raw(name); v != nil && json.Unmarshal(v, to) != nil {
+	v := p.raw(name)
+	if string(v) == emptyList && json.Unmarshal([]byte("{}"), to) == nil {
+		return
+	}
+	if v != nil && json.Unmarshal(v, to) != nil {
 		p.fail(malformed("%s is not %s", name, kind))
 	}
 }

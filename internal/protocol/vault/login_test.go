@@ -264,19 +264,7 @@ func TestLoginsAgainstVault(t *testing.T) {
 	theirs, l := realVault(t), newLab(t)
 	l.role(l.root)
 	ours := l.admin()
-	public := pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: testutil.Must(x509.MarshalPKIXPublicKey(issuerKey().Public()))(t)})
-	for _, request := range []string{
-		`POST sys/auth/approle {"type":"approle"}`, `POST sys/auth/kubernetes {"type":"jwt"}`,
-		`POST auth/approle/role/admin {"token_ttl":"1h"}`, `POST auth/approle/role/admin/role-id {"role_id":"admin"}`,
-		`POST auth/approle/role/admin/custom-secret-id {"secret_id":"` + ours.token + `"}`,
-		fmt.Sprintf(`POST auth/kubernetes/config {"jwt_validation_pubkeys":[%q]}`, public),
-		`POST auth/kubernetes/role/api {"role_type":"jwt","user_claim":"sub","bound_audiences":"vault","bound_subject":"` + subject +
-			`","token_ttl":"1h","token_max_ttl":"12h"}`,
-	} {
-		if status, answer := theirs.send(request); status >= 300 {
-			t.Fatalf("%.40s: Vault answers %d %s", request, status, answer)
-		}
-	}
+	allowLogins(t, theirs, ours.token)
 	both := func(pair [2]*client, line string) {
 		t.Helper()
 		_, answer := pair[0].want(line)
@@ -306,6 +294,24 @@ func TestLoginsAgainstVault(t *testing.T) {
 			`PUT auth/token/revoke-self => 204`, `PUT auth/token/renew-self => 403 permission denied`,
 		} {
 			both(pair, line)
+		}
+	}
+}
+
+// allowLogins gives Vault the AppRole admin and the role api of JWTs.
+func allowLogins(t *testing.T, theirs *client, secret string) {
+	t.Helper()
+	public := pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: testutil.Must(x509.MarshalPKIXPublicKey(issuerKey().Public()))(t)})
+	for _, request := range []string{
+		`POST sys/auth/approle {"type":"approle"}`, `POST sys/auth/kubernetes {"type":"jwt"}`,
+		`POST auth/approle/role/admin {"token_ttl":"1h"}`, `POST auth/approle/role/admin/role-id {"role_id":"admin"}`,
+		`POST auth/approle/role/admin/custom-secret-id {"secret_id":"` + secret + `"}`,
+		fmt.Sprintf(`POST auth/kubernetes/config {"jwt_validation_pubkeys":[%q]}`, public),
+		`POST auth/kubernetes/role/api {"role_type":"jwt","user_claim":"sub","bound_audiences":"vault","bound_subject":"` + subject +
+			`","token_ttl":"1h","token_max_ttl":"12h"}`,
+	} {
+		if status, answer := theirs.send(request); status >= 300 {
+			t.Fatalf("%.40s: Vault answers %d %s", request, status, answer)
 		}
 	}
 }

@@ -147,6 +147,17 @@ func TestManyRotations(t *testing.T) {
 			t.Fatalf("RotateKeyOnDemand number %d = %v, want success %d times", n+1, err, quota)
 		}
 	}
+	announce := func(level int) {
+		node := fsm.Node{ID: cluster.Identity().NodeID, Address: "host:1", FeatureLevel: level}
+		if err := l.Node.Service().ProposeSetup(ctx, &fsm.PutNode{Node: node}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	announce(fsm.LevelTransit - 1)
+	c.want(`PUT transit/keys/k/rotate => 403 all nodes to run 0.4.0`)
+	c.want(`PUT transit/keys/other => 204`)
+	c.want(`PUT transit/keys/other/rotate => 204`)
+	announce(fsm.MaxLevel())
 	c.want(`PUT transit/keys/k/rotate => 204`)
 	c.want(`GET transit/keys/k => 200 "latest_version":53,`)
 	c.want(`PUT transit/rewrap/k {"ciphertext":"$ciphertext"} => 200 vault:v53:`)

@@ -130,7 +130,7 @@ func upsert(x *exchange) (plan, error) {
 		values := x.params.values
 		_ = x.plaintext() // no key is made for a request that is malformed
 		x.refuseNonce()
-		x.params.number("key_version")
+		x.params.fail(x.checkVersion(&fsm.Key{})) // a new key has version 1
 		p.do = func(ctx context.Context, _ any) (any, error) { return x.part(ctx, item, values) }
 		derived = len(x.binding().context) > 0
 	}
@@ -256,6 +256,9 @@ func dataKey(x *exchange) (p plan, err error) {
 	return p, nil
 }
 
+// maxRandom is the bound of KMS's GenerateRandom.
+const maxRandom = 1024
+
 // random serves random, random/BYTES, random/SOURCE and random/SOURCE/BYTES. Every source is the HSM.
 func random(x *exchange) (plan, error) {
 	size, given := x.params.number("bytes")
@@ -266,6 +269,9 @@ func random(x *exchange) (plan, error) {
 		if word != "" && word != "platform" && word != "seal" && word != "all" {
 			size = x.params.natural("the number of bytes", word)
 		}
+	}
+	if size < 1 || size > maxRandom {
+		x.params.fail(invalid("the number of bytes is 1 to %d", maxRandom))
 	}
 	format := cmp.Or(x.params.text("format"), "base64")
 	if format != "base64" && format != "hex" {

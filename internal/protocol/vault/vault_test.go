@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"io"
 	"io/fs"
 	"net/http"
@@ -75,6 +76,8 @@ type client struct {
 	t              *testing.T
 	address, token string
 	last           map[string]string
+	// crashes makes a closed connection the status 500. Some bad values make a handler of Vault panic.
+	crashes bool
 }
 
 var (
@@ -102,7 +105,12 @@ func (c *client) send(request string, headers ...string) (int, string) {
 	for pair := range slices.Chunk(headers, 2) {
 		r.Header.Add(pair[0], pair[1])
 	}
-	resp := testutil.Must(http.DefaultClient.Do(r))(c.t)
+	resp, err := http.DefaultClient.Do(r)
+	if c.crashes && errors.Is(err, io.EOF) {
+		return http.StatusInternalServerError, ""
+	} else if err != nil {
+		c.t.Fatal(err)
+	}
 	defer func() { _ = resp.Body.Close() }()
 	answer := string(testutil.Must(io.ReadAll(resp.Body))(c.t))
 	if m := remembered.FindStringSubmatch(answer); m != nil {
@@ -193,6 +201,7 @@ func TestRefusals(t *testing.T) {
 	writer.want(`PUT transit/keys/foreign => 403`)
 	writer.want(`PUT transit/keys/app-1/config {"min_encryption_version":9} => 400 above the latest`)
 	writer.want(`PUT transit/encrypt/app-3 {} => 400 missing plaintext`)
+	writer.want(`PUT transit/encrypt/app-3 {"plaintext":"","key_version":2} => 400 only the latest`)
 	var wg sync.WaitGroup
 	for _, token := range slices.Repeat([]string{writer.token, admin.token}, 4) {
 		wg.Go(func() { l.client(token).want(`PUT transit/encrypt/app-2 {"plaintext":""} => 200`) })
