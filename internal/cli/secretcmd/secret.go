@@ -192,7 +192,7 @@ func createCommand() *cobra.Command {
 		})
 	cmd.Flags().StringArrayVar(&names, "name", nil, "a name that no other secret of the keyring has; can be repeated")
 	cmd.Flags().StringVar(&id, "id", "", "the ID, instead of a random one")
-	cmd.Flags().StringVar(&kind, "type", secrets.TypeSymmetricKey, "SymmetricKey, SecretData, PublicKey, PrivateKey or KeyValue")
+	cmd.Flags().StringVar(&kind, "type", secrets.TypeSymmetricKey, "one of "+strings.Join(secrets.Types(), ", "))
 	cmd.Flags().IntVar(&size, "bytes", 32, "the length of the generated value")
 	cmd.Flags().StringVar(&file, "value-file", "", "take the value from this file, byte for byte; - is standard input")
 	cmd.Flags().StringVar(&encoding, "encoding", "", "decode that file first: base64 or hex")

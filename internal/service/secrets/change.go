@@ -103,6 +103,10 @@ func (k *Keyring) prepare(ctx context.Context, c *Change) (fsm.SecretChange, err
 	if k.call.State.FeatureLevel() < fsm.LevelSecrets {
 		return out, fault.New(fault.UnsupportedOperationException, "Secrets can be stored once all nodes of the region are upgraded.")
 	}
+	if s.Serial == 0 && AwaitsUpgrade(k.call.State, s.Type) {
+		return out, fault.New(fault.UnsupportedOperationException,
+			"The type %s can be stored once all nodes of the region are upgraded.", s.Type)
+	}
 	s.Account, s.KeyID = k.target.Key.Account, k.target.Key.ID
 	old := &fsm.Secret{}
 	if s.Serial == 0 {

@@ -22,16 +22,29 @@ const (
 	maxCommit = 320 << 10
 )
 
-// Types of secrets. The first four are KMIP's object types.
+// Types of secrets. All but the last are KMIP's object types.
 const (
 	TypeSymmetricKey = "SymmetricKey"
 	TypeSecretData   = "SecretData"
 	TypePublicKey    = "PublicKey"
 	TypePrivateKey   = "PrivateKey"
+	TypeCertificate  = "Certificate"
+	TypeOpaqueObject = "OpaqueObject"
+	TypeTemplate     = "Template" // attributes in KMIP's TTLV
 	TypeKeyValue     = "KeyValue" // a JSON object
 )
 
-var types = []string{TypeSymmetricKey, TypeSecretData, TypePublicKey, TypePrivateKey, TypeKeyValue}
+var (
+	// laterTypes came with the release of fsm.LevelGuards. A node of an earlier one would serve them
+	// as secret data, and could neither change nor destroy them.
+	laterTypes = []string{TypeCertificate, TypeOpaqueObject, TypeTemplate}
+	types      = append([]string{TypeSymmetricKey, TypeSecretData, TypePublicKey, TypePrivateKey, TypeKeyValue}, laterTypes...)
+)
+
+// AwaitsUpgrade reports whether some node of the region does not know a type yet.
+func AwaitsUpgrade(st *fsm.State, secretType string) bool {
+	return slices.Contains(laterTypes, secretType) && st.FeatureLevel() < fsm.LevelGuards
+}
 
 // Types returns all types of secrets.
 func Types() []string { return slices.Clone(types) }
