@@ -214,7 +214,7 @@ clients: tools ## run SOPS, Tink, SDKs and other clients against a node, as docs
 	cd integration/clients/programs && GOFIPS140=off GOBIN=$(CURDIR)/bin/clients $(GO) install tool
 	cd integration/clients/programs && npm ci --no-audit --no-fund --loglevel=error
 	TRENT_CLIENTS=$(CURDIR)/bin/clients $(GO) test -count=1 -timeout 30m -v -run '^TestClients$$/$(ONLY)' ./integration
-	$(if $(ONLY),,TRENT_CLIENTS=$(CURDIR)/bin/clients $(GO) test -count=1 -timeout 30m -v -run '^Test(BackupServers|Ceph|MariaDB|AgainstVault|LoginsAgainstVault|CopyFromVault|CopyTransitFromVault|CopyTransitToSoftHSM|CephFromVault|RecipeFromVault|RecipeFromAWS|ExportFromOldPyKMIP)$$' ./integration/cluster ./internal/protocol/vault ./internal/protocol/kmip)
+	$(if $(ONLY),,TRENT_CLIENTS=$(CURDIR)/bin/clients $(GO) test -count=1 -timeout 30m -v -run '^Test(BackupServers|Ceph|MariaDB|AgainstVault|LoginsAgainstVault|CopyFromVault|CopyTransitFromVault|CopyTransitToSoftHSM|CephFromVault|RecipeFromVault|RecipeFromAWS|ExportFromOldPyKMIP|OASIS)$$' ./integration/cluster ./internal/protocol/vault ./internal/protocol/kmip)
 
 chart: export PATH := $(PATH):$(CURDIR)/bin/test
 chart: ## check and render the chart with Helm: the installed one, or one built from its module, which takes minutes

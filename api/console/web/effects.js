@@ -58,10 +58,12 @@ export const readsMetadata = {
     'SimulatePrincipalPolicy',
   ],
   'kmip.trent.amazonaws.com': [
+    'Check',
     'DiscoverVersions',
     'GetAttributeList',
     'GetAttributes',
     'Locate',
+    'ObtainLease',
     'Query',
   ],
   'kms-xks-proxy.amazonaws.com': [

@@ -14,27 +14,45 @@ import (
 
 // The attributes that the server reads or sets.
 const (
-	attrID             = "Unique Identifier"
-	attrName           = "Name"
-	attrObjectType     = "Object Type"
-	attrState          = "State"
-	attrInitialDate    = "Initial Date"
-	attrLastChange     = "Last Change Date"
-	attrAlgorithm      = "Cryptographic Algorithm"
-	attrLength         = "Cryptographic Length"
-	attrUsage          = "Cryptographic Usage Mask"
-	attrParameters     = "Cryptographic Parameters"
-	attrActivation     = "Activation Date"
-	attrDeactivation   = "Deactivation Date"
-	attrProcessStart   = "Process Start Date"
-	attrProtectStop    = "Protect Stop Date"
-	attrCompromise     = "Compromise Date"
-	attrOccurrence     = "Compromise Occurrence Date"
-	attrRevocation     = "Revocation Reason"
-	attrLink           = "Link"
-	attrSensitive      = "Sensitive"
-	attrExtractable    = "Extractable"
-	attrFormat         = "y-Key Format Type"  // these two are part of the object, and shown only there
+	attrID           = "Unique Identifier"
+	attrName         = "Name"
+	attrObjectType   = "Object Type"
+	attrState        = "State"
+	attrInitialDate  = "Initial Date"
+	attrLastChange   = "Last Change Date"
+	attrAlgorithm    = "Cryptographic Algorithm"
+	attrLength       = "Cryptographic Length"
+	attrUsage        = "Cryptographic Usage Mask"
+	attrParameters   = "Cryptographic Parameters"
+	attrActivation   = "Activation Date"
+	attrDeactivation = "Deactivation Date"
+	attrProcessStart = "Process Start Date"
+	attrProtectStop  = "Protect Stop Date"
+	attrCompromise   = "Compromise Date"
+	attrOccurrence   = "Compromise Occurrence Date"
+	attrRevocation   = "Revocation Reason"
+	attrLink         = "Link"
+	attrSensitive    = "Sensitive"
+	attrExtractable  = "Extractable"
+	attrOriginalDate = "Original Creation Date"
+	attrGenerator    = "Random Number Generator"
+	attrDigest       = "Digest"
+	attrFresh        = "Fresh"
+	attrLease        = "Lease Time"
+	attrValuePresent = "Key Value Present"
+
+	attrAlwaysSensitive  = "Always Sensitive"
+	attrNeverExtractable = "Never Extractable"
+
+	attrCertificateType   = "Certificate Type"
+	attrCertificateLength = "Certificate Length"
+	attrX509Identifier    = "X.509 Certificate Identifier"
+	attrX509Subject       = "X.509 Certificate Subject"
+	attrX509Issuer        = "X.509 Certificate Issuer"
+
+	// These are part of the object, and shown only there.
+	attrFormat         = "y-Key Format Type"
+	attrOpaqueDataType = "y-Opaque Data Type"
 	attrSecretDataType = "y-Secret Data Type" //nolint:gosec // the name of an attribute
 )
 
@@ -47,12 +65,23 @@ const (
 	always
 )
 
+// visibility says when Get Attributes without names has an attribute. PyKMIP's client fails on a
+// whole answer for one attribute that it cannot read, so an answer that it could read must stay so.
+type visibility uint8
+
+const (
+	plain    visibility = iota // PyKMIP reads it
+	unusual                    // PyKMIP does not, and its users do not set it: always shown
+	heldBack                   // PyKMIP does not: shown only beside an unusual one
+)
+
 // rule is what the specification says of an attribute.
 type rule struct {
 	of    ttlv.Type // 0 for any
 	set   setter
 	many  bool
 	since int64 // minor version
+	shown visibility
 }
 
 var rules = map[string]rule{
@@ -63,29 +92,44 @@ var rules = map[string]rule{
 	attrLastChange:   {of: ttlv.DateTime},
 	attrCompromise:   {of: ttlv.DateTime},
 	attrOccurrence:   {of: ttlv.DateTime},
-	attrRevocation:   {of: ttlv.Structure},
+	attrRevocation:   {of: ttlv.Structure, shown: heldBack},
 	attrAlgorithm:    {of: ttlv.Enumeration, set: atCreation},
 	attrLength:       {of: ttlv.Integer, set: atCreation},
 	attrUsage:        {of: ttlv.Integer, set: atCreation},
 	attrSensitive:    {of: ttlv.Boolean, set: atCreation, since: 4},
-	attrExtractable:  {of: ttlv.Boolean, set: atCreation, since: 4},
+	attrExtractable:  {of: ttlv.Boolean, set: atCreation, since: 4, shown: unusual},
 	attrName:         {of: ttlv.Structure, set: always, many: true},
 	attrParameters:   {of: ttlv.Structure, set: always, many: true},
-	attrLink:         {of: ttlv.Structure, set: always, many: true},
+	attrLink:         {of: ttlv.Structure, set: always, many: true, shown: heldBack},
 	attrActivation:   {of: ttlv.DateTime, set: always},
 	attrDeactivation: {of: ttlv.DateTime, set: always},
 	attrProcessStart: {of: ttlv.DateTime, set: always},
 	attrProtectStop:  {of: ttlv.DateTime, set: always},
+	attrOriginalDate: {of: ttlv.DateTime, set: atCreation, since: 2, shown: unusual},
+	attrGenerator:    {of: ttlv.Structure, set: atCreation, since: 3, shown: heldBack},
 
-	"Cryptographic Domain Parameters":  {of: ttlv.Structure, set: atCreation},
+	attrDigest:           {of: ttlv.Structure},
+	attrLease:            {of: ttlv.Interval},
+	attrFresh:            {of: ttlv.Boolean, since: 1},
+	attrValuePresent:     {of: ttlv.Boolean, since: 2, shown: heldBack},
+	attrAlwaysSensitive:  {of: ttlv.Boolean, since: 4, shown: heldBack},
+	attrNeverExtractable: {of: ttlv.Boolean, since: 4, shown: heldBack},
+
+	attrCertificateType:   {of: ttlv.Enumeration},
+	attrCertificateLength: {of: ttlv.Integer, since: 1},
+	attrX509Identifier:    {of: ttlv.Structure, since: 1, shown: heldBack},
+	attrX509Subject:       {of: ttlv.Structure, since: 1, shown: heldBack},
+	attrX509Issuer:        {of: ttlv.Structure, since: 1, shown: heldBack},
+
+	"Cryptographic Domain Parameters":  {of: ttlv.Structure, set: atCreation, shown: unusual},
 	"Operation Policy Name":            {of: ttlv.Text, set: always},
 	"Object Group":                     {of: ttlv.Text, set: always, many: true},
 	"Application Specific Information": {of: ttlv.Structure, set: always, many: true},
 	"Contact Information":              {of: ttlv.Text, set: always},
-	"Alternative Name":                 {of: ttlv.Structure, set: always, many: true, since: 2},
-	"Original Creation Date":           {of: ttlv.DateTime, set: atCreation, since: 2},
-	"Description":                      {of: ttlv.Text, set: always, since: 4},
-	"Comment":                          {of: ttlv.Text, set: always, since: 4},
+	"Alternative Name":                 {of: ttlv.Structure, set: always, many: true, since: 2, shown: unusual},
+	"Key Value Location":               {of: ttlv.Structure, set: always, many: true, since: 2, shown: heldBack},
+	"Description":                      {of: ttlv.Text, set: always, since: 4, shown: unusual},
+	"Comment":                          {of: ttlv.Text, set: always, since: 4, shown: unusual},
 }
 
 func ruleOf(name string) (r rule, known bool) {
@@ -126,6 +170,15 @@ func stored(name string, value ttlv.Item) attribute {
 
 func numeric(name string, of ttlv.Type, n int64) attribute {
 	return attribute{Name: name, Type: typeNames[of], Value: strconv.FormatInt(n, 10)}
+}
+
+func boolean(name string, value bool) attribute {
+	return attribute{Name: name, Type: secrets.Boolean, Value: strconv.FormatBool(value)}
+}
+
+// structure makes an attribute of members.
+func structure(name string, members ...ttlv.Item) attribute {
+	return stored(name, ttlv.Struct(tagAttributeValue, members...))
 }
 
 // valueOf is the reverse of stored. It is absent for what an import has stored and KMIP cannot say.
@@ -176,47 +229,6 @@ func attributeItem(a attribute, index ttlv.Item) ttlv.Item {
 		return value
 	}
 	return ttlv.Struct(tagAttribute, ttlv.String(tagAttributeName, a.Name), index, value)
-}
-
-// shown returns the attributes that the message's version has.
-func (c *call) shown() []attribute {
-	return slices.DeleteFunc(c.object.all(), func(a attribute) bool {
-		r, known := ruleOf(a.Name)
-		return !known || r.since > c.minor
-	})
-}
-
-func (c *call) getAttributes(context.Context) error {
-	asked, seen := map[string]bool{}, map[string]int64{}
-	for name := range c.in.All(tagAttributeName) {
-		asked[name.Text()] = true
-	}
-	c.out.Add(ttlv.String(tagID, c.id))
-	for _, a := range c.shown() {
-		// PyKMIP fails on a whole answer that has one of these two, so they come only by name.
-		if !asked[a.Name] && (len(asked) > 0 || a.Name == attrRevocation || a.Name == attrLink) {
-			continue
-		}
-		var index ttlv.Item
-		if seen[a.Name] > 0 {
-			index = number(tagAttributeIndex, seen[a.Name])
-		}
-		seen[a.Name]++
-		c.out.Add(attributeItem(a, index))
-	}
-	return nil
-}
-
-func (c *call) getAttributeList(context.Context) error {
-	c.out.Add(ttlv.String(tagID, c.id))
-	seen := map[string]bool{}
-	for _, a := range c.shown() {
-		if !seen[a.Name] {
-			seen[a.Name] = true
-			c.out.Add(ttlv.String(tagAttributeName, a.Name))
-		}
-	}
-	return nil
 }
 
 // changeable refuses to change an attribute that is fixed, or a date that has taken effect.

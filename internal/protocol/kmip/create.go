@@ -33,19 +33,17 @@ func newObject(id string, of kind) *object {
 	return &object{Secret: fsm.Secret{ID: id, Type: of.name, State: fsm.SecretPreActive}, kind: of}
 }
 
-// take gives a new object the attributes of templates. Each replaces those of the same name before it.
-func (o *object) take(templates ...ttlv.Item) error {
-	for _, template := range templates {
-		if template.Get(tagName).Present() {
-			return fail(featureNotSupported, "Templates are not supported. Give the attributes themselves.")
-		}
+// take gives a new object the attributes in structures. Each replaces earlier ones of its name.
+func (o *object) take(structures ...ttlv.Item) error {
+	for _, given := range structures {
 		seen := map[string]bool{}
-		for it := range template.All(tagAttribute) {
+		for it := range given.All(tagAttribute) {
 			a, r, err := readAttribute(it)
 			switch {
 			case err != nil:
 				return err
-			case a == numeric(attrObjectType, ttlv.Enumeration, o.kind.code):
+			case a == numeric(attrObjectType, ttlv.Enumeration, o.kind.code), a == boolean(attrFresh, false):
+			case r.set == never && slices.Contains(o.own, a): // it repeats what the certificate says
 			case r.set == never:
 				return fail(invalidField, "The server sets the attribute %q.", a.Name)
 			case len(o.own) > fsm.MaxSecretAttributes+fsm.MaxSecretNames:
@@ -71,6 +69,24 @@ func (c *call) creation(o *object, value []byte) secrets.Change {
 	return secrets.Change{Secret: o.row(), Add: []secrets.NewVersion{{Value: shape.NewSecret(value)}}}
 }
 
+// rngUnspecified is the RNG Algorithm of an HSM, which does not say what it uses.
+const rngUnspecified = 1
+
+// markGenerated sets the attributes of a key that the server makes, as far as there is room.
+func (c *call) markGenerated(o *object) {
+	o.drop(attrGenerator)
+	for _, a := range []attribute{c.now(attrOriginalDate), structure(attrGenerator, number(tagRNGAlgorithm, rngUnspecified))} {
+		attributes := append(o.row().Attributes, a)
+		size := 0
+		for _, counted := range attributes {
+			size += len(counted.Name) + len(counted.Value)
+		}
+		if !o.get(a.Name).Present() && len(attributes) <= fsm.MaxSecretAttributes && size <= fsm.MaxSecretAttributeBytes {
+			o.set(a)
+		}
+	}
+}
+
 // generate stores a symmetric key with bytes from the HSM, together with other changes.
 func (c *call) generate(ctx context.Context, o *object, others ...secrets.Change) error {
 	algorithm, bits := o.get(attrAlgorithm).Int(), cmp.Or(o.get(attrLength).Int(), 256)
@@ -81,6 +97,7 @@ func (c *call) generate(ctx context.Context, o *object, others ...secrets.Change
 		return fail(invalidField, "The server makes keys for AES (128, 192, 256 or 512 bits) and HMAC (128 to 1024 bits).")
 	}
 	o.set(numeric(attrLength, ttlv.Integer, bits))
+	c.markGenerated(o)
 	value, err := c.keyring.Random(ctx, int(bits/8))
 	defer value.Wipe()
 	if err != nil {
@@ -94,7 +111,7 @@ func (c *call) create(ctx context.Context) error {
 		return fail(invalidField, "Create makes symmetric keys only.")
 	}
 	o := newObject(c.made[0], symmetricKey)
-	if err := o.take(c.in.Get(tagTemplateAttribute)); err != nil {
+	if err := c.take(ctx, o, c.in.Get(tagTemplateAttribute)); err != nil {
 		return err
 	}
 	c.out.Add(number(tagObjectType, symmetricKey.code), ttlv.String(tagID, o.ID))
@@ -109,10 +126,12 @@ func (c *call) rekey(ctx context.Context) error {
 	}
 	o.own = slices.Clone(old.own)
 	o.drop(attrActivation, attrDeactivation, attrProcessStart, attrProtectStop, attrCompromise, attrOccurrence, attrRevocation, attrLink)
+	o.drop(attrOriginalDate)
+	o.drop(derived...) // an import can have stored the old key's Digest
 	if offset := c.in.Get(tagOffset); offset.Present() || old.State != fsm.SecretPreActive {
 		o.set(numeric(attrActivation, ttlv.DateTime, c.request.Now.Unix()+offset.Int()))
 	}
-	if err := o.take(c.in.Get(tagTemplateAttribute)); err != nil {
+	if err := c.take(ctx, o, c.in.Get(tagTemplateAttribute)); err != nil {
 		return err
 	}
 	o.link(linkReplaced, old.ID)
@@ -125,7 +144,10 @@ func (c *call) rekey(ctx context.Context) error {
 // createKeyPair makes the pair in this process, like GenerateDataKeyPair: the client can get it anyway.
 func (c *call) createKeyPair(ctx context.Context) error {
 	private, public, common := newObject(c.made[0], privateKey), newObject(c.made[1], publicKey), c.in.Get(tagCommonTemplateAttribute)
-	if err := cmp.Or(private.take(common, c.in.Get(tagPrivateKeyTemplateAttribute)), public.take(common, c.in.Get(tagPublicKeyTemplateAttribute))); err != nil {
+	if err := c.take(ctx, private, common, c.in.Get(tagPrivateKeyTemplateAttribute)); err != nil {
+		return err
+	}
+	if err := c.take(ctx, public, common, c.in.Get(tagPublicKeyTemplateAttribute)); err != nil {
 		return err
 	}
 	either := func(name string) int64 { return cmp.Or(private.get(name).Int(), public.get(name).Int()) }
@@ -151,6 +173,8 @@ func (c *call) createKeyPair(ctx context.Context) error {
 	}
 	private.link(linkPublicKey, public.ID)
 	public.link(linkPrivateKey, private.ID)
+	c.markGenerated(private)
+	c.markGenerated(public)
 	c.out.Add(ttlv.String(tagPrivateKeyID, private.ID), ttlv.String(tagPublicKeyID, public.ID))
 	return c.commit(ctx, c.creation(private, der), c.creation(public, x509.MarshalPKCS1PublicKey(&key.PublicKey)))
 }
@@ -160,7 +184,15 @@ func (c *call) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := o.take(block.Get(tagKeyValue), c.in.Get(tagTemplateAttribute)); err != nil {
+	if o.kind == templateObject {
+		err = o.nameTemplate(value)
+	} else {
+		err = o.take(block.Get(tagKeyValue))
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.take(ctx, o, c.in.Get(tagTemplateAttribute)); err != nil {
 		return err
 	}
 	c.out.Add(ttlv.String(tagID, o.ID))

@@ -10,15 +10,13 @@ import (
 	"crypto/subtle"
 	"slices"
 
-	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/internal/protocol/kmip/ttlv"
 )
 
-// Block Cipher Modes, Padding Methods and bits of the Cryptographic Usage Mask.
+// Block Cipher Modes and Padding Methods.
 const (
-	modeCBC, modeGCM           = 1, 9
-	paddingNone, paddingPKCS5  = 1, 3
-	usageEncrypt, usageDecrypt = 4, 8
+	modeCBC, modeGCM          = 1, 9
+	paddingNone, paddingPKCS5 = 1, 3
 
 	gcmNonceSize, gcmTagSize = 12, 16
 )
@@ -34,6 +32,9 @@ type crypter struct {
 // crypter opens the key. The parameters are the request's, or else the key's own.
 func (c *call) crypter(ctx context.Context, usage int64) (*crypter, error) {
 	o, parameters := c.object, c.in.Get(tagParameters)
+	if err := c.permits(o, usage); err != nil {
+		return nil, err
+	}
 	if !parameters.Present() {
 		parameters = o.get(attrParameters)
 	}
@@ -42,25 +43,36 @@ func (c *call) crypter(ctx context.Context, usage int64) (*crypter, error) {
 		tagSize: int(cmp.Or(parameters.Get(tagTagLength).Int(), int64(len(c.in.Get(tagAuthenticationTag).Value)), gcmTagSize)),
 		iv:      c.in.Get(tagIV).Value, aad: c.in.Get(tagAdditionalData).Value, data: c.in.Get(tagData).Value,
 	}
-	switch mask := o.get(attrUsage).Int(); {
-	case mask != 0 && mask&usage == 0:
-		return nil, fail(permissionDenied, "The key's Cryptographic Usage Mask does not allow %s.", c.op.name)
+	switch {
 	case c.in.Get(tagInitIndicator).Present() || c.in.Get(tagCorrelationValue).Present():
 		return nil, fail(featureNotSupported, "Data must come in one part.")
-	case o.kind != symmetricKey || o.get(attrAlgorithm).Int() != algorithmAES || cmp.Or(parameters.Get(tagAlgorithm).Int(), algorithmAES) != algorithmAES:
+	case !o.suitsAES(parameters):
 		return nil, fail(featureNotSupported, "%s is for AES keys only.", c.op.name)
 	case x.mode != modeGCM && (x.mode != modeCBC || len(x.aad) > 0 || x.padding != paddingNone && x.padding != paddingPKCS5):
 		return nil, fail(featureNotSupported, "The modes are GCM, and CBC with PKCS5 or no padding and without additional data.")
 	}
+	block, err := c.openAES(ctx, o)
+	x.block = block
+	return x, err
+}
+
+// suitsAES reports whether an object is a key for AES, and parameters name no other algorithm.
+func (o *object) suitsAES(parameters ttlv.Item) bool {
+	asked := cmp.Or(parameters.Get(tagAlgorithm).Int(), algorithmAES)
+	return o.kind == symmetricKey && o.get(attrAlgorithm).Int() == algorithmAES && asked == algorithmAES
+}
+
+func (c *call) openAES(ctx context.Context, o *object) (cipher.Block, error) {
 	key, _, err := c.keyring.Value(ctx, o.found, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer key.Wipe()
-	if x.block, err = aes.NewCipher(key.Bytes()); err != nil {
+	block, err := aes.NewCipher(key.Bytes())
+	if err != nil {
 		return nil, fail(cryptographicFailure, "The key does not have 128, 192 or 256 bits.")
 	}
-	return x, nil
+	return block, nil
 }
 
 // gcm returns the mode for the client's IV. Go refuses that under fips140=only.
@@ -145,9 +157,6 @@ func (x *crypter) open(tag []byte) ([]byte, error) {
 }
 
 func (c *call) encrypt(ctx context.Context) error {
-	if c.object.State != fsm.SecretActive || c.reached(c.object, attrProtectStop) {
-		return fail(permissionDenied, "The key is not active, or its Protect Stop Date has come.")
-	}
 	x, err := c.crypter(ctx, usageEncrypt)
 	if err != nil {
 		return err
@@ -168,9 +177,6 @@ func (c *call) encrypt(ctx context.Context) error {
 }
 
 func (c *call) decrypt(ctx context.Context) error {
-	if o := c.object; o.State == fsm.SecretPreActive || o.get(attrProcessStart).Present() && !c.reached(o, attrProcessStart) {
-		return fail(permissionDenied, "The key has not been activated, or its Process Start Date has not come.")
-	}
 	x, err := c.crypter(ctx, usageDecrypt)
 	if err != nil {
 		return err

@@ -24,8 +24,10 @@ const (
 	invalidField                reason = 0x07
 	featureNotSupported         reason = 0x08
 	cryptographicFailure        reason = 0x0A
+	illegalOperation            reason = 0x0B
 	permissionDenied            reason = 0x0C
 	keyFormatTypeNotSupported   reason = 0x10
+	encodingOptionError         reason = 0x12
 	generalFailure              reason = 0x100
 )
 
@@ -34,6 +36,7 @@ var reasonNames = map[reason]string{
 	invalidMessage: "InvalidMessage", operationNotSupported: "OperationNotSupported", missingData: "MissingData",
 	invalidField: "InvalidField", featureNotSupported: "FeatureNotSupported", cryptographicFailure: "CryptographicFailure",
 	permissionDenied: "PermissionDenied", keyFormatTypeNotSupported: "KeyFormatTypeNotSupported", generalFailure: "GeneralFailure",
+	illegalOperation: "IllegalOperation", encodingOptionError: "EncodingOptionError",
 }
 
 // failure is an error in KMIP's words.

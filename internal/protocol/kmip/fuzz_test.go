@@ -16,6 +16,13 @@ func FuzzMessage(f *testing.F) {
 	w.Add(ttlv.Struct(tagRequestMessage, ttlv.Struct(tagRequestHeader, version(4), number(tagBatchCount, 1)), ttlv.Struct(tagBatchItem,
 		ttlv.Struct(tagRequestPayload, number(tagObjectType, 2), ttlv.Struct(tagTemplateAttribute, name, own), ttlv.Struct(tagSymmetricKey, key)))))
 	f.Add(w.B)
+	for _, of := range []kind{certificateObject, templateObject} {
+		body := ttlv.Struct(of.tag, number(tagCertificateType, certificateX509), bytesItem(tagCertificateValue, []byte{0x30, 0}), own)
+		w = ttlv.Writer{}
+		w.Add(ttlv.Struct(tagRequestMessage, ttlv.Struct(tagRequestHeader, version(4), number(tagBatchCount, 1)),
+			ttlv.Struct(tagBatchItem, ttlv.Struct(tagRequestPayload, number(tagObjectType, of.code), body))))
+		f.Add(w.B)
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var m message
 		if m.open(b) != nil {

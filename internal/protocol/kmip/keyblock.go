@@ -24,11 +24,15 @@ const (
 func readObject(id string, payload ttlv.Item) (o *object, block ttlv.Item, value []byte, err error) {
 	at := slices.IndexFunc(kinds, func(k kind) bool { return k.code == payload.Get(tagObjectType).Int() })
 	if at < 0 {
-		return nil, block, nil, fail(featureNotSupported, "The Object Type %d is not supported: only keys and secret data are.",
+		return nil, block, nil, fail(featureNotSupported, "The Object Type %d is not supported.",
 			payload.Get(tagObjectType).Int())
 	}
 	o = newObject(id, kinds[at])
 	body := payload.Get(o.kind.tag)
+	if !o.kind.hasKeyBlock() {
+		value, err = o.readBody(body)
+		return o, block, value, err
+	}
 	block = body.Get(tagKeyBlock)
 	format, material := block.Get(tagKeyFormatType).Int(), block.Get(tagKeyValue).Get(tagKeyMaterial)
 	pair := o.kind == publicKey || o.kind == privateKey
@@ -37,7 +41,7 @@ func readObject(id string, payload ttlv.Item) (o *object, block ttlv.Item, value
 	}
 	switch {
 	case block.Get(tagKeyWrappingData).Present():
-		return nil, block, nil, fail(featureNotSupported, "Wrapped keys are not supported.")
+		return nil, block, nil, fail(featureNotSupported, "A wrapped key cannot be stored. Unwrap it first.")
 	case len(material.Value) == 0:
 		return nil, block, nil, fail(invalidField, "There is no object of the Object Type, or it has no Key Material.")
 	case format < formatRaw || !pair && format > formatOpaque || material.Type != materialType(format):
@@ -66,43 +70,67 @@ func materialType(format int64) ttlv.Type {
 // get releases an object in any state and with any usage mask: clients need old keys to read old data.
 func (c *call) get(ctx context.Context) error {
 	o := c.object
-	if c.in.Get(tagKeyWrappingSpecification).Present() {
-		return fail(featureNotSupported, "Keys cannot be wrapped.")
+	if c.wrapping != nil && !o.kind.hasKeyBlock() {
+		return fail(illegalOperation, "Only keys and secret data can be wrapped.")
 	}
 	value, _, err := c.keyring.Value(ctx, o.found, 0)
 	if err != nil {
 		return err
 	}
 	defer value.Wipe()
+	w := &c.out
+	w.Add(number(tagObjectType, o.kind.code), ttlv.String(tagID, o.ID))
+	if !o.kind.hasKeyBlock() {
+		return o.writeBody(w, value.Bytes())
+	}
 	format, material, err := o.material(value.Bytes(), c.in.Get(tagKeyFormatType).Int())
 	if err != nil {
 		return err
 	}
 	defer clear(material.Value)
-	w := &c.out
-	w.Add(number(tagObjectType, o.kind.code), ttlv.String(tagID, o.ID))
+	var wrapped, wrappingData ttlv.Item
+	if c.wrapping != nil {
+		wrapped, wrappingData, err = c.wrap(ctx, material)
+		if err != nil {
+			return err
+		}
+	}
 	w.Struct(o.kind.tag, func() {
 		if o.kind == secretData {
 			w.Add(number(tagSecretDataType, cmp.Or(o.get(attrSecretDataType).Int(), 1)))
 		}
 		w.Struct(tagKeyBlock, func() {
 			w.Add(number(tagKeyFormatType, format))
-			w.Struct(tagKeyValue, func() { w.Add(material) })
+			if c.wrapping != nil {
+				w.Add(wrapped)
+			} else {
+				w.Struct(tagKeyValue, func() { w.Add(material) })
+			}
 			if algorithm := o.get(attrAlgorithm); o.kind != secretData && algorithm.Present() {
 				w.Add(number(tagAlgorithm, algorithm.Int()), number(tagLength, o.get(attrLength).Int()))
 			}
+			w.Add(wrappingData)
 		})
 	})
 	return nil
 }
 
+// usualFormat is the format of an object's stored value.
+func (o *object) usualFormat() int64 {
+	switch o.kind {
+	case publicKey:
+		return cmp.Or(o.get(attrFormat).Int(), formatPKCS1)
+	case privateKey:
+		return cmp.Or(o.get(attrFormat).Int(), formatPKCS8)
+	case secretData:
+		return formatOpaque
+	}
+	return formatRaw
+}
+
 // material returns a value as Key Material in the format that is wanted, with 0 in its usual one.
 func (o *object) material(value []byte, wanted int64) (format int64, material ttlv.Item, err error) {
-	usual := map[kind]int64{symmetricKey: formatRaw, secretData: formatOpaque, publicKey: formatPKCS1, privateKey: formatPKCS8}[o.kind]
-	pair := o.kind == publicKey || o.kind == privateKey
-	if pair {
-		usual = cmp.Or(o.get(attrFormat).Int(), usual)
-	}
+	usual, pair := o.usualFormat(), o.kind == publicKey || o.kind == privateKey
 	switch format = cmp.Or(wanted, usual); {
 	case format == usual, !pair && (format == formatRaw || format == formatOpaque):
 	case o.kind == symmetricKey && format == formatTransparent:

@@ -55,6 +55,9 @@ func addFilter(filters []filter, it ttlv.Item) ([]filter, error) {
 	if err != nil {
 		return nil, err
 	}
+	if a.Name == attrDigest { // it would open every value, and tell a guess from the truth
+		return nil, fail(invalidField, "Locate does not search by Digest.")
+	}
 	value := it.Get(tagAttributeValue)
 	if i := slices.IndexFunc(filters, func(f filter) bool { return f.Name == a.Name && !f.ranged }); i >= 0 && r.of == ttlv.DateTime {
 		filters[i].ranged, filters[i].until = true, value.Int()
@@ -106,13 +109,18 @@ func (c *call) locate(context.Context) error {
 		c.request.Note("name", strings.ToValidUTF8(query.Name[:min(len(query.Name), fsm.MaxSecretID)], ""))
 		filters = slices.Delete(filters, i, i+1)
 	}
+	implied := slices.ContainsFunc(filters, func(f filter) bool { return slices.Contains(impliedNames, f.Name) })
 	skip, most, found, last := c.in.Get(tagOffsetItems).Int(), c.in.Get(tagMaximumItems).Int(), int64(0), ""
 	for s, err := range c.keyring.List(query) {
 		if err != nil {
 			return err
 		}
 		if len(filters) > 0 {
-			all := c.objectOf(s).all()
+			o := c.objectOf(s)
+			all := o.all()
+			if implied { // they would slow down every search
+				all = append(all, o.implied()...)
+			}
 			c.request.Work.Spend(len(all) * (stepsPerAttribute + len(filters)/8)) // List ends when the budget does
 			if slices.ContainsFunc(filters, func(f filter) bool {
 				return !slices.ContainsFunc(all, func(a attribute) bool { return c.matches(&f, a) })

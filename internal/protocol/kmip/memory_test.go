@@ -20,7 +20,7 @@ import (
 
 const (
 	newAES = "ObjectType=e2 TemplateAttribute{@Cryptographic+Algorithm=e3 @Cryptographic+Length=256 " +
-		"@Cryptographic+Usage+Mask=12 @Activation+Date=d-1}"
+		"@Cryptographic+Usage+Mask=28 @Activation+Date=d-1}"
 	newRSA = "CommonTemplateAttribute{@Cryptographic+Algorithm=e4 @Cryptographic+Length=2048}"
 	cbc    = " CryptographicParameters{BlockCipherMode=e1 PaddingMethod=e1} IVCounterNonce=z16"
 )
@@ -36,6 +36,7 @@ var largest = map[string]string{
 	"Activate": "UID=$2", "Revoke": "UID=$2 RevocationReason{RevocationReasonCode=e1}", "Destroy": "UID=$1",
 	"Query": "QueryFunction=e1 QueryFunction=e2 QueryFunction=e3", "DiscoverVersions": "",
 	"Encrypt": "UID=$1 Data=z128000" + cbc, "Decrypt": "UID=$1 Data=z128000" + cbc,
+	"Check": "UID=$2", "ObtainLease": "UID=$2",
 }
 
 // dense are payloads with as many of the lists of KMIP 1.4 as a message holds.
@@ -45,7 +46,11 @@ var dense = map[string]string{
 	"a common template":     "CommonTemplateAttribute{" + strings.Repeat("@x-a=1 ", 3000) + "}",
 	"names of attributes":   "UID=$2 " + strings.Repeat("AttributeName='x-a ", 8000),
 	"a structure of values": "UID=$2 @x-s{" + strings.Repeat("Unknown{} ", 16_000) + "}",
-	"functions":             strings.Repeat("QueryFunction=e1 ", 8000),
+	"names of templates":    "UID=$1 ObjectType=e2 TemplateAttribute{" + strings.Repeat("Name{NameValue='t} ", 5000) + "}",
+	"a wrapping": "UID=$2 KeyWrappingSpecification{WrappingMethod=e1 EncryptionKeyInformation{UID=$1} " +
+		strings.Repeat("AttributeName='x-a ", 8000) + "}",
+	"a new template": "ObjectType=e6 Template{" + strings.Repeat("@x-a=1 ", 3000) + "}",
+	"functions":      strings.Repeat("QueryFunction=e1 ", 8000),
 }
 
 // fill stores secrets with the longest identifiers.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/trentkms/trent/fsm"
@@ -18,6 +19,8 @@ const (
 	newestMinor = 4
 	maxRequest  = 128 << 10
 	maxBatch    = 64
+	// maxCorrelation is how much of a Client Correlation Value is recorded.
+	maxCorrelation = 256
 	// The answers of a batch wait in the connection's memory; a single one counts for its account.
 	maxResponse, maxBatchResponse = 4 << 20, 128 << 10
 	// responseFrame is what a response takes beside its items, itemFrame an item beside its payload and id.
@@ -40,6 +43,8 @@ type message struct {
 	items []ttlv.Item
 	goOn  bool // after an item that failed
 	room  int  // for the items that are not answered yet
+	// correlation is the Client Correlation Value, for the audit log.
+	correlation string
 	// placeholder is the identifier that items without one mean.
 	placeholder string
 	wanted      context.Context // ends when the client has gone
@@ -70,6 +75,8 @@ func (m *message) open(b []byte) error {
 	if err := checkTypes(root); err != nil {
 		return err
 	}
+	correlation := header.Get(tagClientCorrelationValue).Value
+	m.correlation = strings.ToValidUTF8(string(correlation[:min(len(correlation), maxCorrelation)]), "")
 	var items []ttlv.Item
 	for it := range root.All(tagBatchItem) {
 		if items = append(items, it); len(items) > maxBatch || len(it.Get(tagUniqueBatchItemID).Value) > 256 {
@@ -181,6 +188,9 @@ func (m *message) Encode(r *pipeline.Request, buf []byte) []byte {
 		w.Add(m.items[m.at].Get(tagOperation), m.items[m.at].Get(tagUniqueBatchItemID))
 		if failed {
 			w.Add(number(tagResultStatus, 1), number(tagResultReason, int64(m.reason)), ttlv.String(tagResultMessage, r.Outcome.Message))
+			if check, ok := errors.AsType[*checkFailure](r.Outcome.Err); ok {
+				w.Add(check.fields)
+			}
 			return
 		}
 		w.Add(number(tagResultStatus, 0), ttlv.Item{Tag: tagResponsePayload, Type: ttlv.Structure, Value: r.Output.(*call).out.B})

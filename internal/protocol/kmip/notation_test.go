@@ -111,7 +111,7 @@ func (s *session) members(words *[]string) (all ttlv.Struct) {
 var operations = map[string]int{
 	"Create": 1, "CreateKeyPair": 2, "Register": 3, "ReKey": 4, "Locate": 8, "Get": 0xA, "GetAttributes": 0xB, "GetAttributeList": 0xC,
 	"AddAttribute": 0xD, "ModifyAttribute": 0xE, "DeleteAttribute": 0xF, "Activate": 0x12, "Revoke": 0x13, "Destroy": 0x14, "Archive": 0x15,
-	"Query": 0x18, "DiscoverVersions": 0x1E, "Encrypt": 0x1F, "Decrypt": 0x20,
+	"Query": 0x18, "DiscoverVersions": 0x1E, "Encrypt": 0x1F, "Decrypt": 0x20, "Check": 9, "ObtainLease": 0x10,
 }
 
 // encode makes a message of operations with their payloads, between which stands " | ".
@@ -159,7 +159,8 @@ func (s *session) ask(line string) string {
 		}
 		members := plain.Value.(ttlv.Struct)[i+1].Value.(ttlv.Struct)
 		if item.ResultStatus != ovh.ResultStatusSuccess {
-			answers = append(answers, ttlv.EnumStr(item.ResultReason))
+			causes, _ := members[len(members)-1].Value.(ttlv.Struct) // a Check has them
+			answers = append(answers, strings.TrimSpace(ttlv.EnumStr(item.ResultReason)+" "+s.show(causes)))
 		} else {
 			answers = append(answers, strings.TrimSpace("ok "+s.show(members[len(members)-1].Value.(ttlv.Struct))))
 		}

@@ -23,8 +23,18 @@ var (
 	publicKey    = kind{3, tagPublicKey, secrets.TypePublicKey}
 	privateKey   = kind{4, tagPrivateKey, secrets.TypePrivateKey}
 	secretData   = kind{7, tagSecretData, secrets.TypeSecretData}
-	kinds        = []kind{symmetricKey, publicKey, privateKey, secretData}
+
+	certificateObject = kind{1, tagCertificate, secrets.TypeCertificate}
+	templateObject    = kind{6, tagTemplate, secrets.TypeTemplate}
+	opaqueObject      = kind{8, tagOpaqueObject, secrets.TypeOpaqueObject}
+
+	kinds = []kind{certificateObject, symmetricKey, publicKey, privateKey, templateObject, secretData, opaqueObject}
 )
+
+// cryptographic reports whether objects of the kind have a state and a lease.
+func (k kind) cryptographic() bool { return k != templateObject && k != opaqueObject }
+
+func (k kind) hasKeyBlock() bool { return k.cryptographic() && k != certificateObject }
 
 // Cryptographic algorithms.
 const (
@@ -110,15 +120,21 @@ func (o *object) set(a attribute) {
 	o.own = append(o.own, a)
 }
 
-// derived are the attributes that are read off a secret's row.
-var derived = []string{attrID, attrObjectType, attrState, attrInitialDate, attrLastChange}
+// derived are the attributes that are never stored. What an import has brought of them is ignored.
+var derived = []string{
+	attrID, attrObjectType, attrState, attrInitialDate, attrLastChange,
+	attrDigest, attrFresh, attrLease, attrValuePresent, attrAlwaysSensitive, attrNeverExtractable,
+}
 
-// all returns all attributes.
+// all returns the attributes of the secret's row.
 func (o *object) all() []attribute {
-	all := append(make([]attribute, 0, len(derived)+len(o.own)),
+	all := append(make([]attribute, 0, 5+len(o.own)),
 		attribute{Name: attrID, Type: secrets.Text, Value: o.ID}, numeric(attrObjectType, ttlv.Enumeration, o.kind.code),
 		numeric(attrState, ttlv.Enumeration, int64(o.State)),
 		numeric(attrInitialDate, ttlv.DateTime, o.CreatedAt/1000), numeric(attrLastChange, ttlv.DateTime, o.UpdatedAt/1000))
+	if !o.kind.cryptographic() {
+		all = slices.DeleteFunc(all, func(a attribute) bool { return a.Name == attrState })
+	}
 	for _, a := range o.own {
 		if !slices.Contains(derived, a.Name) {
 			all = append(all, a)
@@ -156,6 +172,9 @@ func (c *call) now(name string) attribute { return numeric(name, ttlv.DateTime, 
 // activate succeeds for an active object too, so that a client can repeat it.
 func (c *call) activate(ctx context.Context) error {
 	o := c.object
+	if !o.kind.cryptographic() {
+		return fail(illegalOperation, "Templates and opaque objects have no state.")
+	}
 	if o.State > fsm.SecretActive {
 		return fail(permissionDenied, "The object has been revoked, and cannot be activated again.")
 	}
@@ -176,6 +195,8 @@ const (
 func (c *call) revoke(ctx context.Context) error {
 	o, why := c.object, c.in.Get(tagRevocationReason)
 	switch code := why.Get(tagRevocationReasonCode).Int(); {
+	case o.kind == templateObject:
+		return fail(illegalOperation, "A template cannot be revoked.")
 	case code == 0:
 		return fail(missingData, "The request has no Revocation Reason.")
 	case o.State == fsm.SecretCompromised:
@@ -194,7 +215,7 @@ func (c *call) revoke(ctx context.Context) error {
 }
 
 func (c *call) destroy(ctx context.Context) error {
-	if c.object.State == fsm.SecretActive {
+	if c.object.State == fsm.SecretActive && c.object.kind.cryptographic() {
 		return fail(permissionDenied, "An active object cannot be destroyed. Revoke it first.")
 	}
 	row := *c.object.found

@@ -39,13 +39,14 @@ type operation struct {
 }
 
 // operations is a function, since Query reads the table that it is in.
-func operations() [18]operation {
+func operations() [20]operation {
 	return [...]operation{
 		{0x01, "Create", 0, "", 1, effect.UsesKey | effect.AddsMaterial, (*call).create},
 		{0x02, "CreateKeyPair", 0, "", 2, effect.UsesKey | effect.AddsMaterial, (*call).createKeyPair},
 		{0x03, "Register", 0, "", 1, effect.UsesKey | effect.AddsMaterial, (*call).register},
 		{0x04, "ReKey", 0, secrets.UpdateSecret, 1, effect.UsesKey | effect.AddsMaterial | effect.RevokesRights, (*call).rekey},
 		{opLocate, "Locate", 0, secrets.ListSecrets, 0, effect.ReadsMetadata, (*call).locate},
+		{0x09, "Check", 0, secrets.DescribeSecret, 0, effect.ReadsMetadata, (*call).check},
 		{opGet, "Get", 0, secrets.GetSecretValue, 0, effect.UsesKey | effect.ReleasesPlaintext, (*call).get},
 		{opGetAttributes, "GetAttributes", 0, secrets.DescribeSecret, 0, effect.ReadsMetadata, (*call).getAttributes},
 		{opGetAttributeList, "GetAttributeList", 0, secrets.DescribeSecret, 0, effect.ReadsMetadata, (*call).getAttributeList},
@@ -53,6 +54,7 @@ func operations() [18]operation {
 		{0x0D, "AddAttribute", 0, secrets.UpdateSecret, 0, effect.ChangesRights, (*call).addAttribute},
 		{0x0E, "ModifyAttribute", 0, secrets.UpdateSecret, 0, effect.ChangesRights, (*call).modifyAttribute},
 		{0x0F, "DeleteAttribute", 0, secrets.UpdateSecret, 0, effect.ChangesRights, (*call).deleteAttribute},
+		{0x10, "ObtainLease", 0, secrets.DescribeSecret, 0, effect.ReadsMetadata, (*call).obtainLease},
 		{0x12, "Activate", 0, secrets.UpdateSecret, 0, effect.GrantsRights, (*call).activate},
 		{0x13, "Revoke", 0, secrets.UpdateSecret, 0, effect.RevokesRights, (*call).revoke},
 		{0x14, "Destroy", 0, secrets.DestroySecret, 0, effect.Destroys, (*call).destroy},
@@ -95,11 +97,19 @@ type call struct {
 	id      string   // of the object that the request names
 	made    []string // the ids of new objects
 	object  *object  // the one with id
+
+	mayGet    bool                   // the caller may get that object's value
+	wrapping  *wrapping              // nil unless a Get asks for it
+	templates map[string]*fsm.Secret // by the names that the request gives
 }
 
 // Resolve implements pipeline.Operation.
 func (c *call) Resolve(_ context.Context, r *pipeline.Request) (err error) {
 	c.request, c.made = &r.Call, nil
+	c.mayGet = c.op.needs == secrets.GetSecretValue
+	if c.correlation != "" {
+		r.Call.Note("clientCorrelationValue", c.correlation)
+	}
 	if c.op.perform == nil {
 		return fail(operationNotSupported, "The operation 0x%02X is not supported.", c.op.code)
 	}
@@ -134,15 +144,38 @@ func (c *call) Resolve(_ context.Context, r *pipeline.Request) (err error) {
 		c.made = append(c.made, secrets.NewID())
 		c.keyring.Need(secrets.CreateSecret, c.made[len(c.made)-1])
 	}
+	if c.op.code == opGet {
+		return c.resolveWrapping()
+	}
 	return nil
 }
 
-// Authorize implements pipeline.Guarded: every client may ask what the server can do.
-func (c *call) Authorize(*pipeline.Request) error { return nil }
+// Authorize implements pipeline.Guarded. It adds the permissions that depend on those of Resolve.
+// Every client may ask what the server can do.
+func (c *call) Authorize(r *pipeline.Request) error {
+	switch {
+	case c.op.code == opGetAttributes:
+		return c.authorizeDigest(r)
+	case c.op.makes > 0:
+		return c.authorizeTemplates(r)
+	}
+	return nil
+}
+
+// authorize makes the call need one more action, and decides it.
+func (c *call) authorize(r *pipeline.Request, action secrets.Action, id string) error {
+	c.keyring.Need(action, id)
+	decision, err := r.Decide(&r.Call.Targets[len(r.Call.Targets)-1])
+	if err != nil {
+		return err
+	}
+	r.Call.Decisions = append(r.Call.Decisions, decision)
+	return nil
+}
 
 // Throttle implements pipeline.Metered: what reads or stores a value counts like Decrypt.
 func (c *call) Throttle(ctx context.Context, r *pipeline.Request, stage pipeline.Stage) error {
-	if stage == pipeline.TargetQuotas && c.op.effects.Has(effect.UsesKey) {
+	if stage == pipeline.TargetQuotas && (c.op.effects.Has(effect.UsesKey) || c.mayGet) {
 		return c.cfg.Charge(ctx, r)
 	}
 	return nil
@@ -201,46 +234,3 @@ func (c *call) Describe(r *pipeline.Request, record *audit.Record, _ any) {
 
 // Wipe implements pipeline.Operation. The input is wiped with its message.
 func (c *call) Wipe(any) { c.out.Wipe() }
-
-// Query functions.
-const (
-	queryOperations = 1
-	queryObjects    = 2
-	queryServer     = 3
-)
-
-func (c *call) query(context.Context) error {
-	asked := map[int64]bool{}
-	for function := range c.in.All(tagQueryFunction) {
-		asked[function.Int()] = true
-	}
-	for _, op := range operations() {
-		if asked[queryOperations] && op.since <= c.minor {
-			c.out.Add(number(tagOperation, op.code))
-		}
-	}
-	for _, kind := range kinds {
-		if asked[queryObjects] {
-			c.out.Add(number(tagObjectType, kind.code))
-		}
-	}
-	if asked[queryServer] {
-		c.out.Add(ttlv.String(tagVendorIdentification, "Trent"), ttlv.Struct(tagServerInformation))
-	}
-	return nil
-}
-
-func (c *call) discoverVersions(context.Context) error {
-	common := map[int64]bool{}
-	for v := range c.in.All(tagProtocolVersion) {
-		if v.Get(tagMajor).Int() == 1 {
-			common[v.Get(tagMinor).Int()] = true
-		}
-	}
-	for minor := int64(newestMinor); minor >= 0; minor-- {
-		if common[minor] || !c.in.Get(tagProtocolVersion).Present() {
-			c.out.Add(version(minor))
-		}
-	}
-	return nil
-}

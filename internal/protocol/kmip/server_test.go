@@ -26,7 +26,7 @@ import (
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
-var writeAnswers = flag.Bool("write-answers", false, "write the answers in testdata/clients.txt anew, to be read before they are committed")
+var writeAnswers = flag.Bool("write-answers", false, "write the answers in testdata anew, to be read before they are committed")
 
 const (
 	createAES = "Create ObjectType=e2 TemplateAttribute{@Cryptographic+Algorithm=e3 @Cryptographic+Length=256 @Name='k}"
@@ -36,7 +36,16 @@ const (
 // TestSequences replays what clients send, each with a keyring of its own.
 func TestSequences(t *testing.T) {
 	t.Parallel()
-	const path = "testdata/clients.txt"
+	replayFile(t, "testdata/clients.txt")
+}
+
+// TestProfiles replays the mandatory cases of the profiles.
+func TestProfiles(t *testing.T) {
+	t.Parallel()
+	replayFile(t, "testdata/profiles.txt")
+}
+
+func replayFile(t *testing.T, path string) {
 	l, want := newLab(t), string(testutil.Must(os.ReadFile(path))(t))
 	var got strings.Builder
 	var s *session
@@ -54,6 +63,8 @@ func TestSequences(t *testing.T) {
 			s.minor = testutil.Must(strconv.Atoi(rest[2:]))(t)
 		case "header":
 			s.header = rest
+		case "published":
+			s.sent += rest
 		case "administrator":
 			l.kms("CreateSecret", map[string]any{"KeyId": kmipenrol.Alias("rgw"), "NumberOfBytes": 32, "Names": []string{rest}}, nil)
 		default:
