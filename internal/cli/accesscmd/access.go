@@ -148,7 +148,7 @@ type findings struct {
 
 var warningCodes = []string{
 	"Public", "CrossAccount", "Lockout", "CallerLockout", "UnknownAction", "UnknownConditionKey", "UnknownPrincipal", "NoEffect",
-	"SecretsOpen", "KeyringOpenToAccount", "KeyringUnguarded", "TransitReachesKeyrings",
+	"SecretsOpen", "KeyringOpenToAccount", "KeyringUnguarded", "TransitReachesKeyrings", "TransitReachesMounts",
 }
 
 // addFlag adds --fail-on, which knows warnings and some other things. The first of these is a default too.

@@ -46,7 +46,8 @@ func TestCheckKeyrings(t *testing.T) {
 	l.enrolledBefore("User", "denied", "*", true)
 	l.iam("PutUserPolicy", "UserName", "denied", "PolicyName", "limit", "PolicyDocument", l.document(denyKMS))
 	l.user("admin", allow("*"))
-	l.run(3, "access check", "Warning (TransitReachesKeyrings): The Vault client IAM:role/writer may call kms:CreateAlias on alias/kv/new.", "!user/")
+	l.run(3, "access check", "Warning (TransitReachesKeyrings): The Vault client IAM:role/writer may call kms:CreateAlias on alias/kv/new.",
+		"!user/reader may", "!user/denied may", "!user/narrow", "!user/admin")
 
 	const toAccount = `,"Principal":{"AWS":"IAM:root"}`
 	open := l.keyring("alias/kv/db", allow("secrets:*")+toAccount)
@@ -55,7 +56,7 @@ func TestCheckKeyrings(t *testing.T) {
 	l.kms("CreateSecret", request{"KeyId": narrowed, "SecretId": "db", "NumberOfBytes": 32})
 	out := l.run(3, "access check --fail-on KeyringOpenToAccount", "Warning (KeyringOpenToAccount): The policy of the keyring "+open,
 		"IAM:role/writer may call kms:CreateAlias on alias/kv/db", "IAM:user/reader may call kms:Decrypt on the keyring ",
-		"!user/narrow", "!user/denied", "!user/admin", "!KeyringUnguarded")
+		"!user/narrow", "!user/denied may", "!user/admin", "!KeyringUnguarded")
 	if n := strings.Count(out, "(KeyringOpenToAccount)"); n != 1 {
 		t.Errorf("access check finds %d keyrings that are open to the account, want 1:\n%s", n, out)
 	}
@@ -82,16 +83,17 @@ func TestCheckKeyrings(t *testing.T) {
 
 	l.user("auditor", allow("kms:ListKeys"), allow("kms:ListAliases"), allow("iam:GetAccountAuthorizationDetails"))
 	l.ID, l.Secret = l.accessKey("auditor")
-	l.run(1, "access check --fail-on none", "The keyring "+open+" is left out", "!KeyringOpenToAccount", "!user/reader")
+	l.run(1, "access check --fail-on none", "The keyring "+open+" is left out", "!KeyringOpenToAccount", "!user/reader may")
 }
 
 // TestCheckAcceptsEnrolment also follows the advice for an older client.
 func TestCheckAcceptsEnrolment(t *testing.T) {
 	l := newLab(t)
 	l.enrolledBefore("User", "older", "*", true)
-	l.run(3, "access check", "user/older")
-	for _, name := range []string{"older", "new"} {
-		client := vaultenrol.Client{User: name, Mounts: []string{"db"}, Keys: []string{"*"}, Write: true, ExistingUser: true}
+	l.enrolledBefore("User", "suffix", "*-prod", false)
+	l.run(3, "access check --fail-on TransitReachesMounts", "user/older may", "user/older has a pattern", "user/suffix has a pattern")
+	for name, keys := range map[string][]string{"older": {"*"}, "suffix": {"*-prod"}, "new": {"*"}, "all": {"*", "*/*"}} {
+		client := vaultenrol.Client{User: name, Mounts: []string{"db"}, Keys: keys, Write: true, ExistingUser: true}
 		_, err := client.Enrol(t.Context(), l.root)
 		l.check(err)
 	}

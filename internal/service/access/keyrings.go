@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"iter"
 	"slices"
@@ -119,7 +120,8 @@ func (k *keyringCheck) items(after string) iter.Seq2[string, func() (string, []W
 		for place, i := range k.identities(after) {
 			k.call.Work.Spend(costLookup)
 			enrolled := slices.ContainsFunc(i.Inline, func(p fsm.InlinePolicy) bool { return strings.HasPrefix(p.Name, enrolledPolicy) })
-			if enrolled && !yield(place, func() (string, []Warning) { return k.IdentityARN(i), k.client(i) }) {
+			check := func() (string, []Warning) { return k.IdentityARN(i), append(k.client(i), k.mounts(i)...) }
+			if enrolled && !yield(place, check) {
 				return
 			}
 		}
@@ -190,6 +192,26 @@ func harmfulActions(on policy.ResourceType) func() []string {
 }
 
 var harmfulOnKeys, harmfulOnAliases = harmfulActions(policy.ResourceKey), harmfulActions(policy.ResourceAlias)
+
+// mounts warns of a pattern that 0.3.0 wrote for the mount transit, and that matches the aliases of
+// other transit mounts too. No decision shows whether a client was meant to have those, but the
+// text does: enrolment now names their aliases beside such a pattern, to allow or to exclude them.
+func (k *keyringCheck) mounts(i *fsm.Identity) []Warning {
+	var doc struct{ Statement []json.RawMessage }
+	for _, p := range i.Inline {
+		if p.Name == enrolledPolicy && k.call.Work.Spend(costLookup*len(p.Document)) {
+			_ = json.Unmarshal([]byte(p.Document), &doc) // enrolment writes a list
+		}
+	}
+	for _, statement := range doc.Statement {
+		has := func(text string) bool { return strings.Contains(string(statement), text) }
+		if has(`"Allow"`) && has(":kms:"+k.Region()+":") && has(`"alias/*`) && !has(`"alias/-*"`) {
+			return []Warning{{Code: "TransitReachesMounts", Message: "The policy of the Vault client " + k.IdentityARN(i) +
+				" has a pattern that begins with *, and so also matches keys in other mounts than transit. Enrol it again."}}
+		}
+	}
+	return nil
+}
 
 // client warns of the first thing that an enrolled user or role may do to a keyring by KMS.
 func (k *keyringCheck) client(i *fsm.Identity) []Warning {
