@@ -26,6 +26,7 @@ import (
 
 func copyCommand() *cobra.Command {
 	var keys transitcopy.Copy
+	var gaps []string
 	cmd := command("copy FROM-MOUNT TO-MOUNT", 2, "Copy a KV or transit mount from a running Vault, with its version numbers",
 		"trent vault copy mariadb db\n  trent vault copy transit transit --make-exportable --dry-run",
 		func(ctx context.Context, to *awsclient.Client, args []string, out io.Writer) (err error) {
@@ -44,6 +45,8 @@ func copyCommand() *cobra.Command {
 			switch transit, err := from.IsTransit(ctx, mount); {
 			case err != nil:
 				return err
+			case transit && len(gaps) > 0:
+				return exit.Usage(fmt.Errorf("--allow-gaps is for KV, and %q is a mount of transit", mount))
 			case transit:
 				keys.From, keys.Mount = from, mount
 				keys.To, keys.ToMount = to, target
@@ -53,6 +56,7 @@ func copyCommand() *cobra.Command {
 			}
 			return copySecrets(ctx, &kvcopy.Copy{
 				HTTP: from.HTTP, Address: from.Address, Token: from.Token, Namespace: from.Namespace, Mount: mount, To: to, Report: out,
+				AllowGaps: gaps,
 			}, target)
 		})
 	cmd.Long = cmd.Short + ".\nVAULT_ADDR, VAULT_TOKEN, VAULT_CACERT and VAULT_NAMESPACE name that Vault. Nothing is overwritten, and\n" +
@@ -61,6 +65,7 @@ func copyCommand() *cobra.Command {
 	f.BoolVar(&keys.DryRun, "dry-run", false, "for transit: say what would be copied, and change nothing on either side")
 	f.StringArrayVar(&keys.Keys, "key", nil, "for transit: copy only this key; can be repeated")
 	f.BoolVar(&keys.MakeExportable, "make-exportable", false, "for transit: set exportable in Vault where a key needs it, which cannot be undone")
+	f.StringArrayVar(&gaps, "allow-gaps", nil, "for KV: the path of a secret that may lack versions whose numbers have passed; can be repeated")
 	return cmd
 }
 

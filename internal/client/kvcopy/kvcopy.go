@@ -31,6 +31,9 @@ type Copy struct {
 
 	To      *awsclient.Client
 	Keyring string
+	// AllowGaps are the paths of secrets that count as copied although the keyring has passed a
+	// version's number without it.
+	AllowGaps []string
 	// Report gets a line for all that is not copied.
 	Report io.Writer
 
@@ -181,13 +184,16 @@ func (c *Copy) secret(ctx context.Context, path string) error {
 		case errors.Is(err, errSkipped):
 			c.say(path, fmt.Sprintf("version %d is left out: it was deleted when it was copied, or is deleted in the keyring, "+
 				"and a number is never used again. A copy into a new mount has it", number))
+			if number == m.Current && number == current {
+				c.say(path, "that is its current version, so it cannot be read here: write it again in Vault, and repeat the copy")
+			}
 			complete = false
 		case err != nil:
 			return err
 		}
 	}
-	if !complete {
-		c.Refused++
+	if !complete && !slices.Contains(c.AllowGaps, path) {
+		c.refuse(path, errors.New("to do without what is left out, give this path to --allow-gaps"))
 	}
 	return nil
 }

@@ -30,9 +30,9 @@ func (l *lab) copyFrom(from *client) {
 	to := l.enrol(vaultenrol.Client{User: "db", Mounts: []string{"db"}, Write: true})
 	t.Setenv("VAULT_ADDR", from.address)
 	t.Setenv("VAULT_TOKEN", from.token)
-	run := func(mount, want string, fails bool) {
+	run := func(mount, want string, fails bool, flags ...string) {
 		t.Helper()
-		out, err := l.Trent(l.ID, l.Secret, "vault", "copy", mount, "db")
+		out, err := l.Trent(l.ID, l.Secret, append([]string{"vault", "copy", mount, "db"}, flags...)...)
 		if err != nil {
 			out += err.Error()
 		}
@@ -47,6 +47,10 @@ func (l *lab) copyFrom(from *client) {
 	to.want(`GET db/data/d/%C3%B6%20%3F?version=2 => 200 "data":"B"`)
 	from.want(`PUT secret/data/1 {"data":{"data":"D"}} => 200`)
 	run("secret", "1 version copied, 4 there already", false)
+	from.want(`PUT secret/undelete/d/%C3%B6%20%3F {"versions":[3]} => 204`)
+	run("secret", "1 secret not copied in full", true)
+	run("secret", "version 3 is left out", false, "--allow-gaps", "d/ö ?")
+	run("transit", "--allow-gaps is for KV", true, "--allow-gaps", "1")
 	from.want(`PUT secret/data/1 {"data":{"data":"E"}} => 200`)
 	to.want(`PUT db/data/1 {"data":{"data":"other"}} => 200 "version":5`)
 	run("secret", "version 5 differs", true)

@@ -15,11 +15,12 @@ func TestCopyGoesOn(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	from, to := l.admin(), l.enrol(vaultenrol.Client{User: "db", Mounts: []string{"db"}, Write: true})
-	run := func(refused int, report string) {
+	run := func(refused int, report string, gaps ...string) {
 		t.Helper()
 		var out strings.Builder
 		c := kvcopy.Copy{
 			HTTP: http.DefaultClient, Address: from.address, Token: from.token, Mount: "secret", To: l.root, Keyring: "alias/kv/db", Report: &out,
+			AllowGaps: gaps,
 		}
 		if err := c.Run(t.Context()); err != nil || c.Refused != refused || !regexp.MustCompile("(?s)"+report).MatchString(out.String()) {
 			t.Errorf("Run = %v with %d refused and the report %q, want %d and %q", err, c.Refused, &out, refused, report)
@@ -43,11 +44,14 @@ func TestCopyGoesOn(t *testing.T) {
 	to.want(`PUT db/delete/there {"versions":[1]} => 204`)
 	const report = "current: version 2 is left out.*later: version 2 is deleted in Vault, but can still.*" +
 		"old: version 1 is left out.*there: version 1 is left out"
+	run(4, "current: that is its current version.*old: to do without")
 	run(4, report)
 	for _, path := range paths {
 		from.want(`PUT secret/data/` + path + ` {"data":{"v":3}} => 200`)
 	}
 	run(4, report)
+	run(1, report, "current", "halfway", "old")
+	run(0, report, "current", "halfway", "old", "there")
 	for _, path := range paths {
 		to.want(`GET db/data/` + path + ` => 200 "v":3.*"version":3`)
 	}
