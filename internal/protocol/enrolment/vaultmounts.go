@@ -42,12 +42,13 @@ func (in *VaultInput) needsMountGuard() bool {
 func (in *VaultInput) checkKeys() error {
 	for _, key := range in.Keys {
 		mount, name := splitKey(key)
+		first, _, _ := strings.Cut(mount, "/")
 		switch alias := vault.KeyAlias(mount, strings.ReplaceAll(name, "*", "x")); {
 		case key == allMounts:
 		case alias == "", strings.HasPrefix(alias, KMIPAliases):
 			return invalid("%q cannot be the name of a transit key", key)
-		case slices.Contains(in.Mounts, mount):
-			return invalid("%q cannot be a mount of both KV and transit", mount)
+		case slices.Contains(in.Mounts, first):
+			return invalid("%q cannot be a mount of both KV and transit", first)
 		case mount != vault.TransitMount && in.needsMountGuard(): // a policy's Deny has no exceptions
 			return invalid("%q cannot be given together with a name in the mount transit that begins with *: "+
 				"begin that name with a letter, enrol two clients, or give all mounts with %s", key, allMounts)
@@ -60,12 +61,13 @@ func (in *VaultInput) checkKeys() error {
 func (in *VaultInput) checkMounts(st *fsm.State, account string) error {
 	for _, mount := range in.Mounts {
 		if vault.IsTransitMount(st, account, mount) {
-			return invalid("%q is a mount of transit, and cannot be one of KV too.", mount)
+			return invalid("%q is a mount of transit, since an alias begins with %s, and cannot be one of KV too.",
+				mount, vault.AliasPrefix(mount))
 		}
 	}
 	for _, key := range in.Keys {
-		if mount, _ := splitKey(key); vault.IsKVMount(st, account, mount) {
-			return invalid("%q is a mount of KV, and cannot be one of transit too.", mount)
+		if mount, _ := splitKey(key); vault.InKVMount(st, account, mount) {
+			return invalid("%q is a mount of KV or inside one, and cannot be one of transit too.", mount)
 		}
 	}
 	return nil

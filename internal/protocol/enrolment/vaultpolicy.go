@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/internal/protocol/vault"
 	"github.com/trentkms/trent/region/arn"
 )
 
 // PolicyName names the inline policy of a Vault client. One policy serves all regions, since all
 // inline policies of a user together have only 2,048 characters.
-const PolicyName = "vault"
+const PolicyName = vault.ClientPolicy
 
 // The actions of that policy's statements. They are those of 0.3.0, whose clients are recognized by
 // them.

@@ -1,7 +1,9 @@
 package vault
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"maps"
 	"slices"
@@ -14,6 +16,7 @@ import (
 	"github.com/trentkms/trent/region"
 	"github.com/trentkms/trent/region/fault"
 	"github.com/trentkms/trent/region/policy"
+	"github.com/trentkms/trent/region/work"
 )
 
 // mountRoutes are those with which clients find out what kind of mount they use.
@@ -63,8 +66,9 @@ func (x *exchange) keyring() (string, error) {
 func (x *exchange) checkTransitMount() error {
 	c, mount := &x.r.Call, x.route.mount
 	switch {
-	case IsKVMount(c.State, c.Caller.Account, mount):
-		return invalid("%q is a mount of KV, not of transit", mount)
+	case InKVMount(c.State, c.Caller.Account, mount):
+		first, _, _ := strings.Cut(mount, "/")
+		return invalid("%q is a mount of KV, not of transit", first)
 	case AliasPrefix(mount) == "":
 		return invalid("%.200q cannot be the name of a transit mount", mount)
 	}
@@ -158,23 +162,43 @@ func (x *exchange) aliases(prefix string) iter.Seq[*fsm.Alias] {
 	}
 }
 
+// sight decides what the caller sees of a list. A decision that cannot be made fails the list.
+type sight struct {
+	*exchange
+	// paid is the last key policy that was charged. Most keys have the same, which is compiled once.
+	paid string
+	err  error
+}
+
 // may reports whether the caller has a permission on the key of an alias, when it names the alias.
-func (x *exchange) may(permission string, a *fsm.Alias) bool {
-	k := x.r.Call.State.Key(a.Account, a.KeyID)
-	if k == nil {
+func (s *sight) may(permission string, a *fsm.Alias) bool {
+	c := &s.r.Call
+	k := c.State.Key(a.Account, a.KeyID)
+	if k == nil || s.err != nil || k.Policy != s.paid && !c.Work.Spend(len(k.Policy)) {
 		return false
 	}
+	s.paid = k.Policy
 	if permission == readsKey && len(k.Materials) > 0 && k.Materials[0].Public != "" {
 		permission = "GetPublicKey"
 	}
-	question, err := x.r.Question(&region.Target{
-		Permission: permission, Key: k, Account: k.Account, ARN: x.srv.Service.KeyARN(k), RequestAlias: a.Name,
+	question, err := s.r.Question(&region.Target{
+		Permission: permission, Key: k, Account: k.Account, ARN: s.srv.Service.KeyARN(k), RequestAlias: a.Name,
 	})
 	if err != nil {
+		s.err = err
 		return false
 	}
 	decision := policy.Decide(question)
 	return decision.Allowed()
+}
+
+// failure says why the list is not complete.
+func (s *sight) failure() error {
+	err := cmp.Or(s.r.Call.Work.Err(), s.err)
+	if errors.Is(err, work.ErrSpent) {
+		return errTooManyKeys
+	}
+	return err
 }
 
 // readsKey is what reading a key needs, unless it is a key pair.
@@ -183,19 +207,23 @@ const readsKey = "DescribeKey"
 var errTooManyKeys = fault.New(fault.LimitExceededException, "The account has too many keys for one list. KMS's ListAliases has pages.")
 
 // listKeys leaves out the keys that the caller may not read, since SPIRE reads all that are listed.
+// In the mount transit it does so only for enrolled clients, which can do nothing with such a key.
+// Others have had all names since 0.3.0, and may count or rotate keys without the right to read.
 func listKeys(x *exchange) (plan, error) {
 	c := &x.r.Call
 	c.Targets = append(c.Targets, region.Target{Permission: "ListAliases", ARN: "*"})
 	return plan{check: x.checkTransitMount(), do: func(context.Context, any) (any, error) {
 		var names []string
+		enrolled := slices.ContainsFunc(c.Caller.Standing.Identity.Inline, func(p fsm.InlinePolicy) bool { return p.Name == ClientPolicy })
+		all, s := x.route.mount == TransitMount && !enrolled, sight{exchange: x}
 		for a := range x.aliases(AliasPrefix(x.route.mount)) {
 			mount, name := keyOfAlias(a.Name)
-			if mount == x.route.mount && x.may(readsKey, a) && !answer.Add(c.Work, &names, name) {
+			if mount == x.route.mount && (all || s.may(readsKey, a)) && !answer.Add(c.Work, &names, name) {
 				return nil, errTooManyKeys
 			}
 		}
-		if c.Work.Err() != nil {
-			return nil, errTooManyKeys
+		if err := s.failure(); err != nil {
+			return nil, err
 		}
 		slices.Sort(names)
 		return listOf(names)
@@ -207,7 +235,7 @@ func listMounts(x *exchange) (plan, error) {
 	return plan{open: true, do: func(context.Context, any) (any, error) {
 		c := &x.r.Call
 		transit, kv := appendJSON(nil, showMount(false)), appendJSON(nil, showMount(true))
-		mounts := x.collect('{')
+		mounts, s := x.collect('{'), sight{exchange: x}
 		add := func(mount string, data []byte) error {
 			return mounts.add(appendJSON(nil, mount+"/"), []byte{':'}, data)
 		}
@@ -216,7 +244,7 @@ func listMounts(x *exchange) (plan, error) {
 		}
 		for a := range x.aliases(keyringAliases) {
 			mount := strings.ReplaceAll(strings.TrimPrefix(a.Name, keyringAliases), "/", ".")
-			if KeyringAlias(mount) != a.Name || !x.may(string(secrets.ListSecrets), a) && !x.may(readsKey, a) {
+			if KeyringAlias(mount) != a.Name || !s.may(string(secrets.ListSecrets), a) && !s.may(readsKey, a) {
 				continue
 			}
 			if err := add(mount, kv); err != nil {
@@ -226,7 +254,7 @@ func listMounts(x *exchange) (plan, error) {
 		last := ""
 		for a := range x.aliases(MountAliases) {
 			mount, _ := keyOfAlias(a.Name)
-			if mount == "" || mount == last || IsKVMount(c.State, c.Caller.Account, mount) || !x.may(readsKey, a) {
+			if mount == "" || mount == last || IsKVMount(c.State, c.Caller.Account, mount) || !s.may(readsKey, a) {
 				continue
 			}
 			last = mount
@@ -234,8 +262,8 @@ func listMounts(x *exchange) (plan, error) {
 				return nil, err
 			}
 		}
-		if c.Work.Err() != nil {
-			return nil, errTooManyKeys
+		if err := s.failure(); err != nil {
+			return nil, err
 		}
 		return mounts.close('}'), nil
 	}}, nil

@@ -64,7 +64,7 @@ func TestTransitMounts(t *testing.T) {
 			all.want(`PUT ` + other + `/decrypt/k {"ciphertext":"$ciphertext"} => 400 authentication failed`)
 		}
 	}
-	testutil.Must(l.KMS().DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: new("alias/-a-/b/k")}))(t)
+	plain := testutil.Must(l.KMS().DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: new("alias/-a-/b/k")}))(t).KeyMetadata.KeyId
 	all.want(`PUT a/keys/k/config {"deletion_allowed":true} => 204`)
 	all.want(`DELETE a/keys/k => 204`)
 	all.want(`LIST a/keys => 200 "keys":\["b.k"\]`)
@@ -83,10 +83,12 @@ func TestTransitMounts(t *testing.T) {
 
 	all.want(`PUT secret/encrypt/k {"plaintext":""} => 400 is a mount of KV`)
 	all.want(`POST sys/mounts/secret {"type":"transit"} => 400 is a mount of KV`)
+	all.want(`PUT secret/app/keys/db {"password":"a"} => 400 is a mount of KV`)
 	all.want(`GET a/data/k => 400 is a mount of transit`)
 	for want, c := range map[string]vaultenrol.Client{
 		"is a mount of transit": {Mounts: []string{"a"}},
 		"is a mount of KV":      {Keys: []string{"secret/*"}},
+		"or inside one":         {Keys: []string{"secret/app/*"}},
 		"both KV and transit":   {Mounts: []string{"new"}, Keys: []string{"new/*"}},
 		"enrol two clients":     {Keys: []string{"*", "a/*"}},
 		`"a*/k" cannot be`:      {Keys: []string{"a*/k"}},
@@ -99,6 +101,19 @@ func TestTransitMounts(t *testing.T) {
 			t.Errorf("Enrol(%+v) = %v, want %q", c, err, want)
 		}
 	}
+
+	// A later KV mount takes no keys away.
+	l.enrol(vaultenrol.Client{User: "later", Mounts: []string{"team"}})
+	testutil.Must(l.KMS().CreateAlias(t.Context(), &kms.CreateAliasInput{AliasName: new("alias/-team/a-/k"), TargetKeyId: plain}))(t)
+	all.want(`GET team/a/keys/k => 200`)
+
+	// A policy by hand that allows only the list shows transit as 0.3.0 did.
+	l.iam(l.root, "CreateUser", "UserName", "counter")
+	l.iam(l.root, "PutUserPolicy", "UserName", "counter", "PolicyName", "list", "PolicyDocument",
+		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"kms:ListAliases","Resource":"*"}}`)
+	counter := l.enrol(vaultenrol.Client{User: "counter"})
+	counter.want(`LIST transit/keys => 200 "keys":\["b.k","k"\]`)
+	counter.want(`LIST a/keys => 404`)
 }
 
 // TestFirstQuestions asks what programs ask when they start, and judges the answers as they do.

@@ -11,6 +11,9 @@ import (
 // TransitMount is the mount of transit that has the account's ordinary aliases as its keys.
 const TransitMount = "transit"
 
+// ClientPolicy names the inline policy that enrolment gives a client.
+const ClientPolicy = "vault"
+
 const (
 	keyringAliases = "alias/kv/"
 	// MountAliases begins the aliases in other mounts of transit: the key orders of the mount sops
@@ -101,6 +104,13 @@ func KeyringAlias(mount string) string {
 func IsKVMount(st *fsm.State, account, mount string) bool {
 	alias := KeyringAlias(mount)
 	return alias != "" && st.Alias(account, alias) != nil
+}
+
+// InKVMount reports whether a KV mount has the path of what would be a new transit mount. A write
+// to secret/app/keys/db is meant for KV's version 1, and must not succeed by making a key.
+func InKVMount(st *fsm.State, account, mount string) bool {
+	first, _, _ := strings.Cut(mount, "/")
+	return IsKVMount(st, account, first) && !IsTransitMount(st, account, mount)
 }
 
 // IsTransitMount reports whether an account has a transit mount with a name. Such a mount is
