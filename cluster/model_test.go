@@ -70,6 +70,8 @@ type model struct {
 	recheck bool
 	// fastestOnly makes them ask no further voter once a majority has answered.
 	fastestOnly bool
+	// sites, if set, replaces arbitrary changes of the configuration by switchovers.
+	sites *siteRules
 }
 
 func has(set uint8, node int) bool { return set&(1<<node) != 0 }
@@ -154,12 +156,10 @@ func (m *model) lead(w *world, n int, emit func(world)) {
 		next.append(n, modelEntry{term: w.term[n], kind: kindWrite})
 		emit(next)
 		if cfgIndex <= w.commit[n] && w.commit[n] >= w.first[n] { // one change at a time, and the parent committed
-			for v := range m.nodes {
-				if changed := voters ^ 1<<v; changed != 0 {
-					next := *w
-					next.append(n, modelEntry{term: w.term[n], kind: kindConfig, voters: changed})
-					emit(next)
-				}
+			for _, changed := range m.changes(n, voters) {
+				next := *w
+				next.append(n, modelEntry{term: w.term[n], kind: kindConfig, voters: changed})
+				emit(next)
 			}
 		}
 	}
@@ -186,6 +186,19 @@ func (m *model) lead(w *world, n int, emit func(world)) {
 	}
 }
 
+// changes returns the voters that a leader may propose next.
+func (m *model) changes(leader int, voters uint8) (all []uint8) {
+	if m.sites != nil {
+		return m.sites.changes(leader, voters)
+	}
+	for v := range m.nodes {
+		if changed := voters ^ 1<<v; changed != 0 {
+			all = append(all, changed)
+		}
+	}
+	return all
+}
+
 func (m *model) counts(w *world, leader int, voters, index uint8) bool {
 	n := 0
 	for v := range m.nodes {
@@ -204,7 +217,7 @@ func (m *model) replicate(w *world, n, f int, emit func(world)) {
 	}
 	next := *w
 	next.follow(f, w.term[n])
-	if common < w.last[n] {
+	if common < w.last[n] && !m.sites.withholds(w, n, f, common+1) {
 		for i := int(common); i < modelLog; i++ {
 			next.log[f][i] = modelEntry{}
 		}
@@ -248,7 +261,7 @@ func (m *model) readOn(w *world, emit func(world)) {
 		return
 	}
 	for v := range m.nodes {
-		if !has(r.voters, v) || has(r.answered, v) {
+		if !has(r.voters, v) && !m.sites.countsOwn(r, v) || has(r.answered, v) {
 			continue
 		}
 		if index, _ := w.config(v, w.last[v]); m.index && index > r.cfgIndex {
@@ -331,6 +344,10 @@ func (m *model) explore(t *testing.T, from world, most int) (stale *world, state
 					return
 				}
 				seen[h] = struct{}{}
+				if m.sites != nil && m.sites.wrong(m, &w) {
+					stale = &w
+					return
+				}
 				if m.forked(&w) {
 					t.Fatalf("two nodes have committed different entries: %+v", w)
 				}
