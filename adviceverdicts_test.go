@@ -18,6 +18,10 @@ var adviceVerdicts = []struct {
 		"docs/operations/backup.md: Expiration\": {\"ExpiredObjectDeleteMarker\": true}",
 		"docs/operations/backup.md: NoncurrentVersionExpiration\": {\"NoncurrentDays\": 30},",
 	}},
+	{test: "integration/simulate/sites_test.go TestLeaderDiesInASwitchover", advice: []string{
+		"internal/cli/operatorcmd/sites.go: move leadership there",
+		"region/membership/sites.go: move the votes to their",
+	}},
 	{test: "internal/cli/operatorcmd/advice_test.go TestAdviceOnTheFilesOfASoleNode", advice: []string{
 		"docs/operations/disk-rollback.md: move its directory",
 		"hsm/soft/soft.go: move it aside and keep",
@@ -46,6 +50,8 @@ var adviceVerdicts = []struct {
 		"region/membership/domainkeys.go: remove them",
 		"region/membership/rotationwork.go: remove it",
 		"region/membership/rotationwork.go: remove it)",
+		"region/membership/sites.go: remove it if it is",
+		"region/membership/switchover.go: remove such a node first",
 	}},
 	{test: "internal/cli/operatorcmd/advice_test.go TestAdviceOnDestroyingOldKeys", advice: []string{
 		"docs/operations/ceremonies.md: destroy the old shares",

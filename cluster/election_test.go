@@ -137,6 +137,9 @@ func TestLeaderDiesDuringAChange(t *testing.T) {
 		{change: "removal", before: 5, after: 4},
 		{change: "removal", before: 4, after: 3},
 		{change: "removal", before: 3, after: 2},
+		{change: "promotion", before: 5, after: 6},
+		{change: "demotion", before: 6, after: 5},
+		{change: "demotion", before: 5, after: 4},
 		{change: "demotion", before: 4, after: 3},
 	}
 	if !testing.Short() { // under the race detector, for the reason that transport.TestAddressesChange gives

@@ -185,11 +185,12 @@ func (n *Node) Promote(ctx context.Context, id string) error {
 	if err != nil || s.Suffrage == raft.Voter {
 		return err
 	}
+	commit := n.raft.CommitIndex() // before the question, or a distant node would always seem behind
 	a, err := n.question(ctx, s)
 	if err != nil {
 		return fmt.Errorf("%w: it does not answer (%v)", ErrBehind, err)
 	}
-	if commit := n.raft.CommitIndex(); a.Applied+promoteSlack < commit {
+	if a.Applied+promoteSlack < commit {
 		return fmt.Errorf("%w (%d of %d)", ErrBehind, a.Applied, commit)
 	}
 	return n.change(ctx, "promote the node", func() raft.IndexFuture {

@@ -248,7 +248,7 @@ func (n *Node) recall() {
 	tick := time.NewTicker(n.cfg.PingInterval)
 	defer tick.Stop()
 	for {
-		voters := slices.DeleteFunc(raftVoters(n.raft.GetConfiguration().Configuration()), func(s raft.Server) bool { return s.ID == n.server || asked[s.ID] })
+		voters := slices.DeleteFunc(n.mayRemember(), func(s raft.Server) bool { return s.ID == n.server || asked[s.ID] })
 		var asking sync.WaitGroup
 		var mu sync.Mutex // guards asked and missing while answers come in
 		missing := len(voters)
@@ -284,6 +284,18 @@ func (n *Node) recall() {
 			return
 		}
 	}
+}
+
+// mayRemember returns the nodes to ask about this node's promises. One that has no vote by its own
+// log asks all: a switchover that its disk has forgotten may have made its neighbours the voters.
+// A voter asks the voters only, so that an absent standby node does not delay its start.
+func (n *Node) mayRemember() []raft.Server {
+	all := slices.Clone(n.Known())
+	voters := raftVoters(raft.Configuration{Servers: all})
+	if slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == n.server }) {
+		return voters
+	}
+	return all
 }
 
 // ackPipeline remembers what a follower acknowledges in a pipeline.

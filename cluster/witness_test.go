@@ -255,3 +255,39 @@ func TestWitnessesAreSavedNowAndThen(t *testing.T) {
 		}
 	})
 }
+
+// A standby node's disk is put back to before a switchover. The voters that it knows are gone, and
+// only its neighbour remembers what it has acknowledged since.
+func TestDiskFromBeforeASwitchover(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newSim(t, 3, 3, func(cfg *Config) { cfg.SnapshotThreshold = 1 << 20 })
+		c.boot(1)
+		first, ctx := c.awaitLeader("").up(), seconds(t, 10)
+		c.must("AddNonvoter", errors.Join(first.AddNonvoter(ctx, "n1", "n1"), first.AddNonvoter(ctx, "n2", "n2")))
+		time.Sleep(time.Second)
+		old := copyOf(t, c.net.nodes["n2"].disk)
+		c.must("Promote", errors.Join(first.Promote(ctx, "n1"), first.Promote(ctx, "n2")))
+		if err := first.Demote(ctx, "n0"); err == nil {
+			t.Error("the leader has demoted itself")
+		}
+		c.must("StepDownFor", first.StepDownFor(ctx, []string{"n1"}))
+		second := c.awaitLeader("n0").up()
+		c.kill("n2")
+		if err := second.Demote(ctx, "n0"); !errors.Is(err, ErrQuorum) {
+			t.Errorf("Demote with one of the two other voters down = %v, want ErrQuorum", err)
+		}
+		c.start("n2")
+		time.Sleep(2 * time.Second)
+		c.must("Demote", second.Demote(ctx, "n0"))
+		c.kill("n0")
+		c.kill("n2")
+		time.Sleep(time.Second) // without a leader nobody can repair the log
+		c.net.nodes["n2"].disk = old
+		n := c.start("n2")
+		time.Sleep(3 * time.Second)
+		if err := n.past.err(); !errors.Is(err, ErrWentBack) {
+			t.Errorf("a node whose disk has forgotten a switchover may promise: %v, want ErrWentBack", err)
+		}
+		c.end()
+	})
+}

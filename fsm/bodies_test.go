@@ -140,6 +140,7 @@ func goldenCommands() []Command {
 	bodies = append(bodies, goldenBringBackBodies(key)...)
 	bodies = append(bodies, goldenMovedBodies(key)...)
 	bodies = append(bodies, goldenStoreBodies(key)...)
+	bodies = append(bodies, goldenSiteBodies()...)
 	bodies = append(bodies, goldenClusterBodies(key)...)
 	bodies = append(bodies, &ConfirmAdmissions{})
 	commands := make([]Command, len(bodies))
@@ -161,6 +162,9 @@ var unset = map[string]bool{
 	"AdoptHome.Sync.Rows.Identities.Credentials": true,
 
 	"InitRegion.Region.TrackedSince": true, // BeginTracking sets it
+
+	// The commands of LevelSites set it.
+	"PutNode.Node.Placement": true, "AdmitNode.Node.Placement": true, "AdmitPlacedNode.Admit.Node.Placement": true,
 
 	"SetBackTime.Ages": true, // written before there was such a field; TestSetBackAges
 

@@ -47,6 +47,8 @@ type Node struct {
 	JoinedAt     int64 `cbor:"6,keyasint"`
 	// Version is the index of the row's last change.
 	Version uint64 `cbor:"7,keyasint"`
+	// Placement is nil until the node has reported it. Only the commands of LevelSites set it.
+	Placement *Placement `cbor:"8,keyasint,omitempty"`
 }
 
 // RemovedNode remembers a node that was taken out of the Raft configuration. Its id is never used again.
@@ -88,6 +90,7 @@ type AdmitNode struct {
 }
 
 // PutNode changes the row of a node of the Raft configuration, or adds it for the first node of a region. JoinedAt stays.
+// So does Placement.
 type PutNode struct {
 	Node Node `cbor:"1,keyasint"`
 }
@@ -307,6 +310,14 @@ const (
 )
 
 func applyAdmitNode(t *tx, c *AdmitNode) outcome {
+	var kept *Placement
+	if old := t.node(c.Node.ID); old != nil {
+		kept = old.Placement
+	}
+	return t.admit(c, kept)
+}
+
+func (t *tx) admit(c *AdmitNode, p *Placement) outcome {
 	j := t.joinToken(c.Digest)
 	if j == nil || t.now >= j.ExpiresAt {
 		return conflict(RefusedToken)
@@ -323,6 +334,7 @@ func applyAdmitNode(t *tx, c *AdmitNode) outcome {
 	used, node := *j, c.Node
 	used.Node, used.Key = node.ID, c.Key
 	node.JoinedAt, node.Version = t.now, t.index
+	node.Placement = p
 	t.put(tableJoinTokens, &used)
 	t.put(tableNodes, &node)
 	return done()
@@ -343,9 +355,9 @@ func applyPutNode(t *tx, c *PutNode) outcome {
 	case old == nil && !t.configured(node.ID):
 		return conflict("the node does not belong to the region")
 	case old == nil:
-		node.JoinedAt = t.now
+		node.JoinedAt, node.Placement = t.now, nil
 	default:
-		node.JoinedAt = old.JoinedAt
+		node.JoinedAt, node.Placement = old.JoinedAt, old.Placement
 	}
 	node.Version = t.index
 	t.put(tableNodes, &node)

@@ -48,6 +48,7 @@ var heavyOperator = map[string]heavy{
 	"DELETE /v1/members/{id}":         refusedFor("error", ""),
 	"POST /v1/join-tokens":            refusedFor(alone, "{}"),
 	"POST /v1/step-down":              refusedFor("error", ""),
+	"POST /v1/switchover":             refusedFor("name 1 to", `{"sites":[`+strings.Repeat(`"s",`, 5_000)+`"s"]}`),
 	"POST /v1/snapshot":               {body: func(*heavyLab) string { return "" }, whole: true},
 	"POST /v1/backup/verify":          refusedFor("no backup target", ""),
 	"POST /v1/accounts":               sends(`{"id":"444455556666"}` + strings.Repeat(" ", 1_000_000)),

@@ -32,6 +32,13 @@ groups:
         annotations:
           summary: "The node {{ $labels.instance }} cannot reach {{ $value }} of the voters"
           runbook_url: docs/operations/alerts.md#trentvoterunreachable
+      - alert: TrentStandbyLags
+        expr: trent_standby_lag_seconds > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby node {{ $labels.node_name }} at {{ $labels.node_site }} is {{ $value | humanizeDuration }} behind"
+          runbook_url: docs/operations/alerts.md#trentstandbylags
       - alert: TrentRaftSnapshotDamaged
         expr: increase(trent_raft_snapshots_damaged_total[1h]) > 0
         labels: {severity: warning}

@@ -107,6 +107,7 @@ tests:
       - {series: 'trent_seal_ok{instance="n1"}', values: '0x120'}
       - {series: 'trent_audit_red{instance="n1"}', values: '1x120'}
       - {series: 'trent_raft_unreachable_voters{instance="n2"}', values: '1x120'}
+      - {series: 'trent_standby_lag_seconds{instance="n1",node_name="kms4",node_site="dc2"}', values: '0+60x120'}
       - {series: 'trent_raft_snapshots_damaged_total{instance="n2"}', values: '0x100 1x20'}
       - {series: 'trent_volume_free_bytes{instance="n1",volume="data"}', values: '200000000x120'}
       - {series: 'trent_volume_free_inodes{instance="n1",volume="data"}', values: '900x120'}
@@ -149,6 +150,7 @@ tests:
           - {labels: '{alertname="TrentNoLeader"}', value: 1}
           - {labels: '{alertname="TrentNodeLags"}', value: 1}
           - {labels: '{alertname="TrentVoterUnreachable"}', value: 1}
+          - {labels: '{alertname="TrentStandbyLags"}', value: 1}
           - {labels: '{alertname="TrentRaftSnapshotDamaged"}', value: 1}
           - {labels: '{alertname="TrentDataVolumeFull"}', value: 1}
           - {labels: '{alertname="TrentInodesLow"}', value: 1}

@@ -135,6 +135,7 @@ func TestAlertsOfFaults(t *testing.T) {
 			t.Error(err)
 		}
 		failing.begin(context.Background())
+		l.addStandbys(1)
 		w.federate(l, other)
 		shared := l.createKeyOf(r, kinds[0])
 		for shared.shared == nil {
@@ -145,6 +146,7 @@ func TestAlertsOfFaults(t *testing.T) {
 			l.bring(r, expiring)
 		}
 		w.scrape(s, func() {
+			l.linkSites(false)
 			w.replicateTo(shared, l, other)
 			call(first.up(), root, "RotateKeyOnDemand", object{"KeyId": shared.id})
 			time.Sleep(time.Minute)
@@ -175,7 +177,7 @@ func TestAlertsOfFaults(t *testing.T) {
 	})
 	s.WantFired(t, "TrentNodeDown", "TrentNoLeader", "TrentNodeLags", "TrentErrors", "TrentHSMFails", "TrentVoterUnreachable",
 		"TrentRaftSnapshotDamaged", "TrentMaterialExpires", "TrentRegionUnreachable", "TrentRegionBehind", "TrentChangesUntaken",
-		"TrentBackupSilent")
+		"TrentBackupSilent", "TrentStandbyLags")
 	s.WantRead(t, func(alert string) bool { return !alerttest.NeedsMachine(alert) })
 }
 

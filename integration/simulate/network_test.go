@@ -23,13 +23,14 @@ type network struct {
 	listeners map[string]*listener
 	conns     map[*conn]bool
 	cut       map[[2]netip.Addr]bool
-	changed   chan struct{} // closed when a link is cut or mended
+	away      map[netip.Addr]bool // machines at the second site
+	changed   chan struct{}       // closed when a link is cut or mended
 	port      uint16
 }
 
 func newNetwork(seed uint64) *network {
 	return &network{base: 100 * time.Microsecond, jitter: 900 * time.Microsecond, rng: rand.New(rand.NewPCG(seed, 7)), listeners: map[string]*listener{},
-		conns: map[*conn]bool{}, cut: map[[2]netip.Addr]bool{}, changed: make(chan struct{}), port: 20000}
+		conns: map[*conn]bool{}, cut: map[[2]netip.Addr]bool{}, away: map[netip.Addr]bool{}, changed: make(chan struct{}), port: 20000}
 }
 
 // host is the network as one machine sees it. It implements transport.Network.
@@ -75,7 +76,7 @@ func (h host) Dial(ctx context.Context, address string) (net.Conn, error) {
 		}
 	}
 	select {
-	case <-time.After(2 * h.delay()):
+	case <-time.After(2 * h.delay(h.ip, to.Addr())):
 	case <-ctx.Done():
 		return nil, failed(ctx.Err())
 	}
@@ -99,10 +100,21 @@ func (h host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return a, nil
 }
 
-func (n *network) delay() time.Duration {
+func (n *network) delay(from, to netip.Addr) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.base + time.Duration(n.rng.Int64N(int64(n.jitter)))
+	d := n.base + time.Duration(n.rng.Int64N(int64(n.jitter)))
+	if n.away[from] != n.away[to] {
+		d += betweenSites / 2
+	}
+	return d
+}
+
+// moveAway puts a machine at the second site.
+func (n *network) moveAway(ip netip.Addr) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.away[ip] = true
 }
 
 // link cuts the link from one machine to another, or mends it.
@@ -208,7 +220,7 @@ func (s *stream) shut(err error) {
 }
 
 func (s *stream) write(b []byte) (int, error) {
-	at := time.Now().Add(s.network.delay())
+	at := time.Now().Add(s.network.delay(s.from, s.to))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err != nil {

@@ -28,6 +28,7 @@ import (
 	"github.com/trentkms/trent/hsm/soft"
 	"github.com/trentkms/trent/internal/server/node"
 	"github.com/trentkms/trent/internal/testing/testutil"
+	"github.com/trentkms/trent/region/membership"
 )
 
 const account = "111122223333"
@@ -36,6 +37,7 @@ const account = "111122223333"
 type machine struct {
 	region *simRegion
 	name   string
+	site   string // "" for the first; a node at the second one joins as a standby
 	host   host
 	base   string // the parent of its data directories
 	disks  int
@@ -166,8 +168,9 @@ func newRegion(t testing.TB, n *network, number, nodes int, name, dir string, ol
 
 func (r *simRegion) awaitVotes() {
 	r.until("every node has its vote", func() bool {
-		for _, m := range r.machines {
-			if st := m.up().Cluster().Status(); !st.Voter || st.Voters < len(r.machines) {
+		voters := r.at(firstSite)
+		for _, m := range voters {
+			if st := m.up().Cluster().Status(); !st.Voter || st.Voters < len(voters) {
 				return false
 			}
 		}
@@ -196,6 +199,7 @@ func (m *machine) replaceDisk() {
 	dir := fmt.Sprint(m.base, "-", m.disks)
 	m.cfg = &config.File{
 		Region: m.region.name, Account: account, DataDir: dir, HSM: config.HSM{Kind: "embedded", PINFile: "pin"},
+		Site:      m.site,
 		Listeners: []config.Listener{{Name: "api", Address: netip.AddrPortFrom(m.host.ip, 443).String(), PlainHTTP: true}},
 		Audit:     &config.Audit{SegmentSize: 1 << 20},
 		Cluster:   &config.Cluster{Address: netip.AddrPortFrom(m.host.ip, 7700).String(), Timeout: time.Second},
@@ -306,6 +310,14 @@ func (r *simRegion) left(n *process) {
 }
 
 func (r *simRegion) join(ctx context.Context, m *machine) {
+	if err := r.admit(ctx, m, m.site == secondSite); err != nil {
+		r.t.Fatalf("%s joins: %v", m.name, err)
+	}
+	m.begin(ctx)
+}
+
+// admit is trent operator join.
+func (r *simRegion) admit(ctx context.Context, m *machine, standby bool) error {
 	via := r.machines[0].up()
 	r.until("the first node has a certificate", func() bool { return via.Port().Credentials() != nil })
 	text, _, err := via.Members().NewToken(ctx, 0)
@@ -319,10 +331,7 @@ func (r *simRegion) join(ctx context.Context, m *machine) {
 	if err := os.MkdirAll(m.cfg.DataDir, 0o700); err != nil {
 		r.t.Fatal(err)
 	}
-	if err := node.Join(ctx, m.cfg, m.outside(new(atomic.Bool)), token, via.Port().Advertise(), false); err != nil {
-		r.t.Fatalf("%s joins: %v", m.name, err)
-	}
-	m.begin(ctx)
+	return node.JoinWith(ctx, m.cfg, m.outside(new(atomic.Bool)), membership.Joining{Token: token, Via: via.Port().Advertise(), Standby: standby})
 }
 
 // kill ends the process as SIGKILL does: it sends and writes nothing any more.

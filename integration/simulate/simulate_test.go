@@ -92,6 +92,8 @@ type plan struct {
 	rounds  int
 	long    time.Duration   // length of a round; 0: drawn
 	without map[string]bool // steps and faults that are left out
+	sites   bool            // the first region has a standby site, unless it begins with an earlier version
+	mild    bool            // see world
 	begun   func()          // called when the regions run
 	trace   string          // the suffix of the file that gets the trace if something is wrong; "" for none
 }
@@ -131,7 +133,10 @@ func live(t *testing.T, p plan, sum *counts) (anomalies []string) {
 		born := time.Now()
 		r := rand.New(rand.NewPCG(p.seed, 1))
 		w = newWorld(t, p.seed, dir, p.without)
-		w.newLife(r, 1, 3, "us-east-1")
+		w.mild = p.mild
+		if l := w.newLife(r, 1, 3, "us-east-1"); p.sites && l.region.level() >= fsm.LevelSites {
+			l.addStandbys(3)
+		}
 		if rand.New(rand.NewPCG(p.seed, 2)).IntN(3) == 0 && !p.without["second-region"] {
 			w.federate(w.lives[0], w.newLife(r, 2, 1, "eu-west-2"))
 		}
@@ -302,11 +307,11 @@ func shorten(t *testing.T, p plan) {
 		t.Logf("seed %d goes wrong in %d of 3 repeats: see its first trace", p.seed, n)
 		return
 	}
-	for p.rounds > 1 && wrong(plan{seed: p.seed, rounds: p.rounds - 1, without: p.without}, 1) > 0 {
+	for p.rounds > 1 && wrong(plan{seed: p.seed, rounds: p.rounds - 1, without: p.without, sites: p.sites}, 1) > 0 {
 		p.rounds--
 	}
 	names := []string{"second-region", interruptedGrowth}
-	for _, h := range slices.Concat(happenings...) {
+	for _, h := range append(slices.Concat(happenings...), siteHappenings...) {
 		names = append(names, h.name)
 	}
 	for _, u := range upheavals {
@@ -317,7 +322,7 @@ func shorten(t *testing.T, p plan) {
 	}
 	var needed []string
 	for _, name := range names {
-		less := plan{seed: p.seed, rounds: p.rounds, without: maps.Clone(p.without)}
+		less := plan{seed: p.seed, rounds: p.rounds, without: maps.Clone(p.without), sites: p.sites}
 		if less.without == nil {
 			less.without = map[string]bool{}
 		}
@@ -338,7 +343,7 @@ func shorten(t *testing.T, p plan) {
 func TestLives(t *testing.T) {
 	var sum counts
 	one := func(p plan) bool {
-		p.trace = "trace"
+		p.trace, p.sites = "trace", p.seed%5 == 4
 		anomalies := live(t, p, &sum)
 		for _, a := range anomalies {
 			t.Errorf("seed %d: %s", p.seed, a)

@@ -156,6 +156,16 @@ func pause(r *rand.Rand) {
 	time.Sleep(now.Truncate(beat).Add(time.Duration(1+r.IntN(2)) * beat).Sub(now))
 }
 
+// useRegion is one client, until the round is over.
+func (l *life) useRegion(r *rand.Rand) {
+	for !l.over() {
+		if s, ok := draw(l.world, r, steps); ok {
+			s.do(l, r)
+		}
+		pause(r)
+	}
+}
+
 // round lets clients work while faults strike, and then requires the regions to recover.
 func (w *world) round(number uint64, long time.Duration) {
 	w.quit = make(chan struct{})
@@ -171,18 +181,15 @@ func (w *world) round(number uint64, long time.Duration) {
 	for _, l := range w.lives {
 		for range crowd {
 			r := draws()
-			w.work.Go(func() {
-				for !w.over() {
-					if s, ok := draw(w, r, steps); ok {
-						s.do(l, r)
-					}
-					pause(r)
-				}
-			})
+			w.work.Go(func() { l.useRegion(r) })
 		}
 		for i, group := range groups {
 			r := draws()
 			w.work.Go(func() { l.strike(r, group, gaps[i]) })
+		}
+		if l.hasSites() {
+			r := draws()
+			w.work.Go(func() { l.strike(r, siteHappenings, gaps[0]) })
 		}
 	}
 	time.Sleep(long)
@@ -195,6 +202,9 @@ func (w *world) round(number uint64, long time.Duration) {
 func (w *world) settle() {
 	for _, l := range w.lives {
 		l.settle()
+		if l.hasSites() && !l.failed() {
+			l.votingSite()
+		}
 	}
 	for _, l := range w.lives {
 		l.settleMoves()

@@ -18,11 +18,13 @@ type announcement struct {
 	Transport    []byte `json:"transport,omitempty"`
 	Mechanism    uint8  `json:"mechanism,omitempty"`
 	FeatureLevel int    `json:"featureLevel"`
+	Place
 	// Ready says that the node's HSM has the domain keys, so that the node may vote.
 	Ready bool `json:"ready"`
 }
 
 // announced updates what the region knows about a node, and gives the node its vote when it is ready and has caught up.
+// A standby node gets none, whatever it says.
 func (m *Members) announced(ctx context.Context, id string, a announcement) error {
 	m.one.Lock()
 	defer m.one.Unlock()
@@ -45,10 +47,10 @@ func (m *Members) announced(ctx context.Context, id string, a announcement) erro
 	if err := m.wrapFor(ctx, &row, false); err != nil {
 		return err
 	}
-	if !a.Ready {
-		return nil
+	if err := m.recordPlace(ctx, id, a.Place); err != nil {
+		return err
 	}
-	if m.votes(id) {
+	if !a.Ready || m.votes(id) || m.node.State().Node(id).Standby() {
 		return nil
 	}
 	err := m.node.Promote(ctx, id)
@@ -105,6 +107,11 @@ func (m *Members) ImportDomains(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return m.ImportDomainsOf(ctx, st)
+}
+
+// ImportDomainsOf is ImportDomains for a given state of this node's.
+func (m *Members) ImportDomainsOf(ctx context.Context, st *fsm.State) error {
 	module, self := m.service.HSM(), m.node.Identity().NodeID
 	for d := range st.DomainKeys() {
 		has, err := module.HasDomain(ctx, hsm.DomainID(d.ID))

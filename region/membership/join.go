@@ -85,6 +85,10 @@ type joinRequest struct {
 	Transport    []byte `json:"transport,omitempty"`
 	Mechanism    uint8  `json:"mechanism,omitempty"`
 	FeatureLevel int    `json:"featureLevel"`
+	Place
+	// StandbyLevel takes the place of FeatureLevel in the request of a standby node. A leader of an
+	// earlier release, which would give the node a vote, then refuses it as too old.
+	StandbyLevel int `json:"standbyLevel,omitempty"`
 	// HSM is the kind of the node's module; another kind than the leader's needs AllowMixed.
 	HSM        string `json:"hsm"`
 	AllowMixed bool   `json:"allowMixedHsm,omitempty"`
@@ -119,6 +123,9 @@ func (m *Members) Join(ctx context.Context, payload []byte) ([]byte, error) {
 	return answer, nil
 }
 
+// refusedOld has been the same text in every release.
+const refusedOld = "the node runs an older version than the region needs; upgrade it"
+
 // admit takes a node in: it uses the token, wraps the domain keys for the node, adds it without a vote, and only then hands
 // out a certificate, so that whoever has one is a member. Every step can be repeated: a node that missed the answer asks
 // again with the same token and key.
@@ -145,14 +152,19 @@ func (m *Members) admit(ctx context.Context, in joinRequest) (out joinAnswer, er
 	if kind := m.service.HSM().Info().Kind; in.HSM != kind && !in.AllowMixed {
 		return out, fmt.Errorf("the nodes of this region have HSMs of kind %q, the node has %q; join with --allow-mixed-hsm if that is meant", kind, in.HSM)
 	}
+	in.FeatureLevel = max(in.FeatureLevel, in.StandbyLevel)
 	if in.FeatureLevel < m.node.FeatureLevel() {
-		return out, errors.New("the node runs an older version than the region needs; upgrade it")
+		return out, errors.New(refusedOld)
+	}
+	placement, err := m.placeJoining(st, &in)
+	if err != nil {
+		return out, err
 	}
 	if err := m.checkFit(ctx, st, &in); err != nil {
 		return out, err
 	}
 	row := fsm.Node{ID: in.NodeID, Address: in.Address, Transport: in.Transport, Mechanism: in.Mechanism, FeatureLevel: in.FeatureLevel}
-	if err := m.useToken(ctx, st, &fsm.AdmitNode{Digest: digest, Key: key, Node: row}); err != nil {
+	if err := m.useToken(ctx, st, &fsm.AdmitNode{Digest: digest, Key: key, Node: row}, placement); err != nil {
 		return out, err
 	}
 	if err := m.wrapFor(ctx, &row, false); err != nil {
@@ -173,14 +185,20 @@ func (m *Members) admit(ctx context.Context, in joinRequest) (out joinAnswer, er
 
 // useToken commits the admission with its record, before the node gets the domain key. A node that
 // asks again gets the key again, and another record. The state's refusal is what the node is told.
-func (m *Members) useToken(ctx context.Context, st *fsm.State, body *fsm.AdmitNode) error {
+func (m *Members) useToken(ctx context.Context, st *fsm.State, body *fsm.AdmitNode, p *fsm.Placement) error {
 	details := []region.Note{
 		{Name: "node", Value: body.Node.ID}, {Name: "address", Value: body.Node.Address}, tokenNote(body.Digest),
 	}
 	if st.Node(body.Node.ID) != nil {
 		details = append(details, repeatedNote)
 	}
-	err := m.service.ProposeOperator(ctx, st, body, region.OperatorEvent{Name: "JoinNode", At: m.service.Now(), Details: details})
+	var admission fsm.Body = body
+	if p != nil {
+		admission = &fsm.AdmitPlacedNode{Admit: *body, Placement: *p}
+		details = append(details, placeNotes(Place{p.Name, p.Site})...)
+		details = append(details, region.Note{Name: "standby", Value: fmt.Sprint(p.Standby)})
+	}
+	err := m.service.ProposeOperator(ctx, st, admission, region.OperatorEvent{Name: "JoinNode", At: m.service.Now(), Details: details})
 	if err == nil {
 		return nil
 	}
@@ -204,6 +222,9 @@ type Joining struct {
 	AllowMixed bool
 	// AcceptUnusable joins although the HSM cannot serve every key of the region.
 	AcceptUnusable bool
+	// Place has no site if the configuration names none. Standby asks to stay without a vote.
+	Place   Place
+	Standby bool
 	// Network is the way to the region; nil: TCP.
 	Network transport.Network
 }
@@ -226,11 +247,15 @@ func JoinRegion(ctx context.Context, j Joining) (*Joined, error) {
 	if err != nil {
 		return nil, err
 	}
-	payload, err := json.Marshal(joinRequest{
+	in := joinRequest{
 		Secret: j.Token.Secret(), NodeID: j.NodeID, Address: j.Address, Region: j.Region, Request: request, Transport: tk.SPKI, Mechanism: uint8(tk.Mechanism),
 		FeatureLevel: fsm.MaxLevel(), HSM: j.HSM.Info().Kind, AllowMixed: j.AllowMixed,
-		Abilities: abilitiesOf(j.HSM), AcceptUnusable: j.AcceptUnusable,
-	})
+		Abilities: abilitiesOf(j.HSM), AcceptUnusable: j.AcceptUnusable, Place: j.Place,
+	}
+	if j.Standby {
+		in.StandbyLevel, in.FeatureLevel = in.FeatureLevel, 0
+	}
+	payload, err := json.Marshal(in)
 	if err != nil {
 		return nil, err
 	}
@@ -239,6 +264,9 @@ func JoinRegion(ctx context.Context, j Joining) (*Joined, error) {
 	if err != nil {
 		if strings.Contains(err.Error(), fsm.RefusedToken) {
 			err = fmt.Errorf("%w; 'trent operator join-token create' on a node of the region makes another", err)
+		}
+		if j.Standby && strings.Contains(err.Error(), refusedOld) {
+			err = fmt.Errorf("the leader runs another release than this node; %w", errNoStandbyYet)
 		}
 		return nil, err
 	}
@@ -298,6 +326,8 @@ func (a *joinAnswer) importDomain(ctx context.Context, module hsm.Module, d doma
 const (
 	keepEvery = 10 * time.Second
 	keepSoon  = 500 * time.Millisecond
+	// keepUpgrading lets a node report its site soon after the region's last node was upgraded.
+	keepUpgrading = 2 * time.Second
 )
 
 // Keep looks after this node's own membership until ctx ends: it tells the leader its address, feature level and transport
@@ -312,6 +342,9 @@ func (m *Members) Keep(ctx context.Context, save func(ctx context.Context, c *tr
 		settled, err := m.keepPlace(ctx)
 		err = errors.Join(m.keepCertificate(ctx), err)
 		wait := keepEvery
+		if !m.knowsSites() {
+			wait = keepUpgrading
+		}
 		if err != nil || !settled {
 			wait = keepSoon
 		}
@@ -339,6 +372,7 @@ func (m *Members) keepPlace(ctx context.Context) (settled bool, err error) {
 		return false, err
 	}
 	a := announcement{Address: m.wire.Advertise(), Transport: tk.SPKI, Mechanism: uint8(tk.Mechanism), FeatureLevel: m.level}
+	a.Place = m.placeToAnnounce()
 	if m.settled(st, &a) {
 		return true, nil
 	}
@@ -353,7 +387,10 @@ func (m *Members) settled(st *fsm.State, a *announcement) bool {
 	id := m.node.Identity().NodeID
 	row := st.Node(id)
 	self, ok := m.server()
-	if row == nil || !ok || self.Suffrage != 0 || string(self.Address) != a.Address {
+	if row == nil || !ok || self.Suffrage != 0 && !row.Standby() || string(self.Address) != a.Address {
+		return false
+	}
+	if a.Site != "" && a.Place != placeOf(row) {
 		return false
 	}
 	if !sameNode(row, &fsm.Node{Address: a.Address, Transport: a.Transport, Mechanism: a.Mechanism, FeatureLevel: a.FeatureLevel}) {

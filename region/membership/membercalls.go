@@ -134,6 +134,10 @@ func (m *Members) serve(ctx context.Context, peer, method string, payload []byte
 		return handle(ctx, payload, func(ctx context.Context, id string) (struct{}, error) { return struct{}{}, m.mayRemove(ctx, id) })
 	case methodStepDown:
 		return handle(ctx, payload, func(ctx context.Context, _ struct{}) (struct{}, error) { return struct{}{}, m.node.StepDown(ctx) })
+	case methodSwitchover:
+		return handle(ctx, payload, m.beginSwitchover)
+	case methodSwitching:
+		return handle(ctx, payload, m.switchoverProgress)
 	case methodSetBack:
 		return handle(ctx, payload, m.setBackTime)
 	case methodRotate:

@@ -32,6 +32,11 @@ type Members struct {
 	methods peerMethods
 	wake    notify.Signal // tells Keep that there may be something to do
 
+	place         Place                        // that the node announces
+	sitesWake     notify.Signal                // tells KeepSites that a switchover has begun
+	switchWaiting atomic.Pointer[string]       // what the switchover waits for
+	lags          atomic.Pointer[[]StandbyLag] // nil unless this node leads
+
 	rotationWake notify.Signal          // tells Rotate that a rotation has begun
 	waiting      atomic.Pointer[string] // what the rotation waits for
 	destroying   notify.Turn            // one destruction of domain keys at a time
@@ -46,10 +51,11 @@ type saveFunc func(ctx context.Context, c *transport.Credentials, key crypto.Sig
 func New(s *region.Service, node *cluster.Node, wire *transport.Server) *Members {
 	m := &Members{
 		service: s, node: node, wire: wire, log: s.Logger(), level: fsm.MaxLevel(), wake: notify.NewSignal(), rotationWake: notify.NewSignal(),
-		one: notify.NewTurn(), destroying: notify.NewTurn(), certificates: notify.NewTurn(),
+		one: notify.NewTurn(), destroying: notify.NewTurn(), certificates: notify.NewTurn(), sitesWake: notify.NewSignal(),
 		methods: peerMethods{leader: make(map[string]PeerHandler), node: make(map[string]PeerHandler)},
 	}
 	m.ServeAtNode(methodAbilities, m.serveAbilities)
+	m.ServeAtNode(methodMayVote, m.serveMayVote)
 	s.FetchDomains(m.fetchDomain)
 	return m
 }
@@ -78,6 +84,9 @@ func Refused(st *fsm.State, id string) error {
 // MemberInfo is a node of the region.
 type MemberInfo struct {
 	cluster.Member
+	Place
+	// Standby says that the node is to have no vote. During a switchover it may still have one.
+	Standby      bool      `json:"standby,omitempty"`
 	FeatureLevel int       `json:"featureLevel,omitempty"`
 	JoinedAt     time.Time `json:"joinedAt,omitzero"`
 	// Pending says that the node was admitted and is not in the Raft configuration yet.
@@ -106,6 +115,9 @@ func (m *Members) members(ctx context.Context) ([]MemberInfo, error) {
 			all = append(all, MemberInfo{Member: cluster.Member{ID: row.ID, Address: row.Address}, FeatureLevel: row.FeatureLevel,
 				JoinedAt: time.UnixMilli(row.JoinedAt).UTC(), Pending: true})
 		}
+	}
+	for i := range all {
+		all[i].Place, all[i].Standby = m.PlaceOf(all[i].ID), st.Node(all[i].ID).Standby()
 	}
 	return all, nil
 }
@@ -149,7 +161,7 @@ func (m *Members) mayRemove(ctx context.Context, id string) error {
 	if err != nil || st.Removed(id) {
 		return err
 	}
-	if err := m.checkLastHolder(ctx, st, id); err != nil {
+	if err := errors.Join(checkLastVoter(st, id), m.checkLastHolder(ctx, st, id)); err != nil {
 		return err
 	}
 	err = m.node.MayRemove(ctx, id)
@@ -175,7 +187,7 @@ func (m *Members) remove(ctx context.Context, id string) error {
 		}
 		return nil
 	}
-	if err := m.checkLastHolder(ctx, st, id); err != nil {
+	if err := errors.Join(checkLastVoter(st, id), m.checkLastHolder(ctx, st, id)); err != nil {
 		return err
 	}
 	if id == m.node.Identity().NodeID {

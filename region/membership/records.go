@@ -20,11 +20,18 @@ func tokenNote(digest []byte) region.Note {
 	return region.Note{Name: "tokenId", Value: hex.EncodeToString(digest[:8])}
 }
 
+func placeNotes(p Place) []region.Note {
+	return []region.Note{{Name: "name", Value: p.Name}, {Name: "site", Value: p.Site}}
+}
+
 // nodeEvent is an event about a node of st.
 func (m *Members) nodeEvent(name string, st *fsm.State, id string) region.OperatorEvent {
 	details := []region.Note{{Name: "node", Value: id}}
 	if row := st.Node(id); row != nil {
 		details = append(details, region.Note{Name: "address", Value: row.Address})
+	}
+	if p := placeOf(st.Node(id)); p.Site != "" {
+		details = append(details, placeNotes(p)...)
 	}
 	if j := st.JoinTokenOf(id); j != nil {
 		details = append(details, tokenNote(j.Digest))

@@ -108,11 +108,30 @@ func (m *Members) spread(ctx context.Context) error {
 		if !reachable[string(s.ID)] {
 			continue
 		}
-		if err := m.askNode(ctx, s, methodHold); err != nil {
+		if err := m.askToHold(ctx, s); err != nil {
 			failed = append(failed, fmt.Errorf("node %s cannot import the new version: %w", s.ID, err))
 		}
 	}
 	return errors.Join(failed...)
+}
+
+// standbyPatience is how long a rotation waits for the HSM of a standby node.
+const standbyPatience = 5 * time.Second
+
+// askToHold makes a node import the new version. A standby node that is slow counts as absent. One
+// that refuses stops the rotation like any other, since it could not use any key afterwards.
+func (m *Members) askToHold(ctx context.Context, s raft.Server) error {
+	if s.Suffrage == raft.Voter || !m.node.State().Node(string(s.ID)).Standby() {
+		return m.askNode(ctx, s, methodHold)
+	}
+	answer := make(chan error, 1)
+	go func() { answer <- m.askNode(ctx, s, methodHold) }()
+	select {
+	case err := <-answer:
+		return err
+	case <-time.After(standbyPatience):
+		return nil
+	}
 }
 
 func (m *Members) wrapMissing(ctx context.Context) error {

@@ -28,7 +28,8 @@ export function overview() {
 async function nodes() {
   const [status, members] = await Promise.all(['/v1/status', '/v1/members'].map(operator));
   return [h('ul', { class: 'nodes' }, members.map((/** @type {any} */ m) =>
-    h('li', null, h('a', { href: '#/region' }, own(m.address === m.id ? `Node ${m.id.slice(0, 8)}` : m.address)), nodeState(m))),
+    h('li', null, h('a', { href: '#/region' }, own(m.address === m.id ? `Node ${m.id.slice(0, 8)}` : m.address),
+      m.name && h('div', { class: 'quiet' }, own(`${m.name}, site ${m.site}`))), nodeState(m))),
   h('li', null, h('a', { href: '#/region' }, 'Backup'), backupBadge(status.backup))), risks(status)];
 }
 

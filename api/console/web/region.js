@@ -31,7 +31,7 @@ export const region = () => h('div', null, head('Region', `${node.region}, serve
   const alone = Boolean(node.socket) && members.length === 1 && Object.keys(node.regions ?? {}).length < 2;
   return [
     summary(members, problemsOf(members, { nodes, silent }), status.backup),
-    card('Nodes', table('Nodes', ['Node', 'Role', 'Behind by', 'HSM', 'Free space', 'Version'], members.map((/** @type {any} */ m) => row(m, told.get(m.id), status))),
+    card('Nodes', table('Nodes', ['Node', 'Site', 'Role', 'Behind by', 'HSM', 'Free space', 'Version'], members.map((/** @type {any} */ m) => row(m, told.get(m.id), status))),
       !alone && commands(['Let another node join', 'trent operator join-token create'], ['Transfer leadership', 'trent operator step-down'], ['Remove a node', 'trent operator remove NODE']),
       commands(['Collect the information for a bug report', 'trent operator debug bundle FILE.tar.gz'])),
     h('div', { class: 'cards top-aligned' }, card('Before production', risks(status, true)), h('div', { class: 'stack' },
@@ -70,7 +70,7 @@ function unreachable(m) {
 }
 
 /** @param {any} m member of the region */
-export const nodeState = (m) => (!m.reachable ? badge(unreachable(m), 'bad') : m.leader ? badge('Leader', 'good') : badge(m.voter ? 'Voter' : 'Joining'));
+export const nodeState = (m) => (!m.reachable ? badge(unreachable(m), 'bad') : m.leader ? badge('Leader', 'good') : badge(m.voter ? 'Voter' : m.standby ? 'Standby' : 'Joining'));
 
 /**
  * What is wrong with the nodes.
@@ -119,7 +119,8 @@ export const risks = ({ risks: all, risksUncheckedNodes: unchecked }, open) => h
  * @returns {Child[]}
  */
 const row = (m, n, status) => [
-  h('span', null, m.address !== m.id && own(m.address), h('div', { class: 'quiet' }, copyable(m.id, `the ID of the node ${m.address}`))),
+  h('span', null, m.name && h('div', null, own(m.name)), m.address !== m.id && own(m.address), h('div', { class: 'quiet' }, copyable(m.id, `the ID of the node ${m.address}`))),
+  m.site ? own(m.site) : '–',
   nodeState(m),
   m.reachable ? `${number(Math.max(0, status.lastIndex - m.appliedIndex))} changes` : '–',
   n ? n.hsm.kind === 'embedded' ? own(n.hsm.protection?.startsWith('sealed') ? `Embedded, ${n.hsm.protection}` : 'Embedded') : own([n.hsm.manufacturer, n.hsm.model, n.hsm.label].filter(Boolean).join(' ')) : '–',

@@ -47,6 +47,9 @@ type File struct {
 	Cluster *Cluster `hcl:"cluster,block"`
 	// Federation says how nodes of other regions reach this one. Without it they use the address of the cluster block.
 	Federation *Federation `hcl:"federation,block"`
+	// NodeName and Site say where the node is; "" for the defaults.
+	NodeName string `hcl:"node_name,optional"`
+	Site     string `hcl:"site,optional"`
 	// AdminSocket is the Unix socket of trent operator, admin.sock in the data directory if empty.
 	AdminSocket string `hcl:"admin_socket,optional"`
 	Log         *Log   `hcl:"log,block"`
@@ -292,6 +295,9 @@ func (f *File) Complete(base string) error {
 		return fmt.Errorf("account %q is not 12 digits", f.Account)
 	case f.DataDir == "":
 		return errors.New("data_dir is empty")
+	}
+	if err := f.checkPlace(); err != nil {
+		return err
 	}
 	resolveUnless(base, &f.DataDir, "raft")
 	resolve(base, &f.AttestationRoots)

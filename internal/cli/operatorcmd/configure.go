@@ -32,6 +32,8 @@ func (c *configFlags) add(cmd *cobra.Command) {
 	f, o := cmd.Flags(), &c.options
 	f.SortFlags = false
 	f.StringVar(&o.Address, "address", "", "IP address or DNS name at which clients and other nodes reach this machine")
+	f.StringVar(&o.NodeName, "node-name", "", "the node's name in lists (default: its host name)")
+	f.StringVar(&o.Site, "site", "", "the data centre or zone that this machine stands in, such as dc1 (default: the configuration's, or default)")
 	f.StringVar(&o.Seal, "seal", "", "tpm: seal the embedded HSM with this machine's TPM")
 	f.StringVar(&o.TPMDevice, "tpm-device", "", "the TPM's device file (default /dev/tpmrm0)")
 	f.StringVar(&o.PKCS11Module, "pkcs11-module", "", "use a PKCS#11 HSM: path of its library")

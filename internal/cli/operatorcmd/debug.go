@@ -71,7 +71,7 @@ var (
 		"region", "partition", "account", "data_dir", "module", "token", "sessions", "allow_host_unwrap", "allow_oaep_sha1_transport", "serial",
 		"address", "advertise", "advertise_env", "tls_min_version", "plain_http", "serves", "proxy_protocol", "tls_terminated", "dir", "fsync", "interval",
 		"segment_size", "segment_age", "keep_days", "keep_size", "compress", "max_in_flight", "request_timeout", "quota_profile", "election_timeout", "drain_delay", "listen", "level", "format",
-		"admin_socket", "pin_file", "tls_cert_file", "tls_key_file", "tls_legacy",
+		"node_name", "site", "admin_socket", "pin_file", "tls_cert_file", "tls_key_file", "tls_legacy",
 	}
 )
 

@@ -45,7 +45,7 @@ func memberID(ctx context.Context, f *admin.Flags, given string) (string, error)
 	var ids, named []string
 	for _, m := range all {
 		ids = append(ids, m.ID)
-		if slices.Contains(nodeNames(m.Address), given) {
+		if given != "" && given == m.Name || slices.Contains(nodeNames(m.Address), given) {
 			named = append(named, m.ID)
 		}
 	}
@@ -57,7 +57,7 @@ func memberID(ctx context.Context, f *admin.Flags, given string) (string, error)
 	}
 	id, err := idOf(given, "nodes", "", ids)
 	if err == nil && len(id) < len(cluster.NewID()) {
-		return "", fmt.Errorf("no node is called %s: give its hostname, its ID or at least the first %d characters of the ID; "+
+		return "", fmt.Errorf("no node is called %s: give its name or hostname, its ID or at least the first %d characters of the ID; "+
 			"'trent operator members' lists the nodes", given, minPrefix)
 	}
 	return id, err

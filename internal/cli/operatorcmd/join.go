@@ -67,7 +67,8 @@ func joinCommand() *cobra.Command {
 		Use:   "join",
 		Short: "Add this node to an existing region",
 		Long: "Add this node to an existing region, with a token from 'trent operator join-token create'. Start the\n" +
-			"node afterwards: it catches up and becomes a voter by itself.\n\n" +
+			"node afterwards: it catches up and becomes a voter by itself. With --standby, or at a site that has\n" +
+			"standby nodes, it serves without a vote.\n\n" +
 			"With --address, the token's settings and the flags are tested and written into the configuration\n" +
 			"first, which takes root for /etc/trent/node.hcl. A token carries no backup target and no setting of\n" +
 			"the HSM: repeat the flags for the seal and the backup. Without --address the file is used as it is.",
@@ -118,6 +119,7 @@ func joinCommand() *cobra.Command {
 	f.StringVar(&token, "token", "", "the join token; others can see it in the list of processes, so prefer --token-file")
 	f.StringVar(&j.Via, "via", "", "cluster address of any node, or of a TCP load balancer, as host:port (default: the token's)")
 	c.add(cmd)
+	f.BoolVar(&j.Standby, "standby", false, "serve without a vote, at a site that has no voters")
 	f.BoolVar(&c.options.NoBackup, "no-backup", false, "do not copy the token's backup settings")
 	f.BoolVar(&ifNew, "if-new", false, "do nothing if the data directory holds a node")
 	f.BoolVar(&j.AllowMixed, "allow-mixed-hsm", false, "join although the HSM is of another kind than those of the region (a migration)")

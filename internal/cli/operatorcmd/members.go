@@ -61,15 +61,16 @@ func printMembers(out io.Writer, all []membership.MemberInfo, verbose bool) erro
 	if verbose {
 		headings += "\tAPPLIED\tLEVEL\tJOINED"
 	}
-	t := cli.NewTable(out, headings)
+	t := cli.NewTable(out, headings+"\tNAME\tSITE")
 	for i := range all {
 		m := &all[i]
 		address, applied, level, joined := m.Address, "?", "-", "-" // a node without a cluster block has none of them
 		if address == m.ID {
 			address = "-"
 		}
+		name, site := placeCells(m.Place)
 		if !verbose {
-			t.Row("%s\t%s\t%s\t%s", m.ID, address, memberRole(m), memberStatus(m, newest))
+			t.Row("%s\t%s\t%s\t%s\t%s\t%s", m.ID, address, memberRole(m), memberStatus(m, newest), name, site)
 			continue
 		}
 		if m.Reachable {
@@ -78,7 +79,7 @@ func printMembers(out io.Writer, all []membership.MemberInfo, verbose bool) erro
 		if !m.JoinedAt.IsZero() {
 			level, joined = strconv.Itoa(m.FeatureLevel), m.JoinedAt.Format(time.RFC3339)
 		}
-		t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s", m.ID, address, memberRole(m), memberStatus(m, newest), applied, level, joined)
+		t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s", m.ID, address, memberRole(m), memberStatus(m, newest), applied, level, joined, name, site)
 	}
 	if err := t.Flush(); err != nil || up == voters {
 		return err
@@ -107,6 +108,8 @@ func memberRole(m *membership.MemberInfo) string {
 		return "leader"
 	case m.Voter:
 		return "voter"
+	case m.Standby:
+		return "standby"
 	}
 	return "non-voter"
 }
@@ -172,7 +175,9 @@ func statusCommand() *cobra.Command {
 
 func printStatus(w io.Writer, s *operator.Status, verbose bool) error {
 	until, role := "none", strings.ToLower(s.State)
-	if !s.Voter {
+	if !s.Voter && s.Standby {
+		role = "standby"
+	} else if !s.Voter {
 		role += ", not a voter yet"
 	}
 	if !s.CertUntil.IsZero() {
@@ -192,6 +197,9 @@ certificate  %s
 domain key   version %d%s
 `, region, s.NodeID, s.Version, s.Health, role, cli.Count(s.Voters, "voter"), cmp.Or(s.LeaderID, "none"), until,
 		s.DomainKey, rotationWord(s.Rotation))
+	if err == nil {
+		err = printSites(w, s)
+	}
 	if err == nil {
 		err = printBackupSummary(w, s.Backup)
 	}

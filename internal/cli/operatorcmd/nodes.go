@@ -19,12 +19,14 @@ func nodesCommand() *cobra.Command {
 		Use: "nodes", Short: "Show each node's version, health, HSM, disk space, snapshot and certificate", Args: cli.Arguments(cobra.NoArgs),
 		Example: "  trent operator nodes",
 	}, operator.ListNodes, nil, func(out io.Writer, all *operator.AllFacts) error {
-		t := cli.NewTable(out, "NODE\tVERSION\tHEALTH\tHSM\tFREE SPACE\tSNAPSHOT\tCERTIFICATE UNTIL\tPROTECTION")
+		t := cli.NewTable(out, "NODE\tVERSION\tHEALTH\tHSM\tFREE SPACE\tSNAPSHOT\tCERTIFICATE UNTIL\tPROTECTION\tNAME\tSITE")
 		for _, f := range all.Nodes {
-			t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s", f.ID, f.Version, trouble(f), strings.TrimSpace(f.HSM.Kind+" "+f.HSM.Label), freeSpace(f), savedAt(f), day(f.CertificateUntil), protection(f.HSM))
+			name, site := placeCells(f.Place)
+			t.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s", f.ID, f.Version, trouble(f), strings.TrimSpace(f.HSM.Kind+" "+f.HSM.Label), freeSpace(f), savedAt(f), day(f.CertificateUntil), protection(f.HSM), name, site)
 		}
 		for id, why := range all.Silent {
-			t.Row("%s\t\t%s\t\t\t\t\t", id, why)
+			name, site := placeCells(all.SilentPlaces[id])
+			t.Row("%s\t\t%s\t\t\t\t\t\t%s\t%s", id, why, name, site)
 		}
 		return t.Flush()
 	})

@@ -24,6 +24,7 @@ import (
 // Command returns trent operator.
 func Command() *cobra.Command {
 	cmd := cli.Group("operator", "Set up and manage nodes and regions", initCommand(), accountCommand(), joinCommand(), joinTokenCommand(), envCommand(), checkCommand(), membersCommand(), nodesCommand(), removeCommand(), stepDownCommand(),
+		switchoverCommand(),
 		setBackTimeCommand(), statusCommand(), snapshotCommand(), backupCommand(), hsmCommand(), sealCommand(), quotasCommand(), guardrailCommand(), rotateCommand(), recoveryKeyCommand(), operatorsCommand(), confirmationsCommand(), xksCommand(), recoverCommand(), debugCommand(),
 		regionCommand(), podCommand(), resetKeyPolicyCommand(),
 		approveCertificateCommand(), kmipCertificateCommand())

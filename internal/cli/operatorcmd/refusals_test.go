@@ -92,19 +92,22 @@ func TestPrintMembers(t *testing.T) {
 		{Member: cluster.Member{ID: "n1", Address: "a:1", Voter: true, Leader: true, Reachable: true, Applied: 10}},
 		{Member: cluster.Member{ID: "n2", Address: "a:2", Voter: true, Reachable: true, Applied: 7}},
 		{Member: cluster.Member{ID: "n3", Address: "a:3", Voter: true, LastContact: time.Now().Add(-time.Hour)}},
+		{Member: cluster.Member{ID: "n4", Address: "b:1", Reachable: true, Applied: 10}, Place: membership.Place{Name: "kms4", Site: "dc2"}, Standby: true},
 	}
 	for verbose, want := range map[bool]string{
-		false: `NODE  ADDRESS  ROLE    STATUS
-n1    a:1      leader  in sync
-n2    a:2      voter   3 changes behind
-n3    a:3      voter   unreachable for 1h0m
+		false: `NODE  ADDRESS  ROLE     STATUS                NAME  SITE
+n1    a:1      leader   in sync               -     -
+n2    a:2      voter    3 changes behind      -     -
+n3    a:3      voter    unreachable for 1h0m  -     -
+n4    b:1      standby  in sync               kms4  dc2
 
 2 of 3 voters are up.
 `,
-		true: `NODE  ADDRESS  ROLE    STATUS                APPLIED  LEVEL  JOINED
-n1    a:1      leader  in sync               10       -      -
-n2    a:2      voter   3 changes behind      7        -      -
-n3    a:3      voter   unreachable for 1h0m  ?        -      -
+		true: `NODE  ADDRESS  ROLE     STATUS                APPLIED  LEVEL  JOINED  NAME  SITE
+n1    a:1      leader   in sync               10       -      -       -     -
+n2    a:2      voter    3 changes behind      7        -      -       -     -
+n3    a:3      voter    unreachable for 1h0m  ?        -      -       -     -
+n4    b:1      standby  in sync               10       -      -       kms4  dc2
 
 2 of 3 voters are up.
 `,

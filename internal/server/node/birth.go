@@ -29,6 +29,9 @@ type Birth struct {
 	Event  region.OperatorEvent
 	// Confirmed returns the second operator who has confirmed it; nil if none is needed.
 	Confirmed func(context.Context, *region.Service) (operator string, err error)
+	// OwnState says that State is what this node had last. Its HSM then imports the domain key
+	// versions that it lacks, as that of a standby node does that missed a rotation.
+	OwnState bool
 	// Rehearsal makes the new cluster one, for good.
 	Rehearsal bool
 	// Outside is what the new cluster's first start gets from outside.
@@ -96,6 +99,11 @@ func (b *Birth) announce(ctx context.Context, staged string) error {
 	}
 	if err := n.waitForLeadership(ctx); err != nil {
 		return err
+	}
+	if b.OwnState {
+		if err := n.members.ImportDomainsOf(ctx, b.State); err != nil {
+			return err
+		}
 	}
 	if err := n.service.Unlock(ctx); err != nil {
 		return err

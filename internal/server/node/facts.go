@@ -11,6 +11,7 @@ import (
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/internal/service/operator"
+	"github.com/trentkms/trent/region/membership"
 )
 
 // methodNodeFacts is the call by which a node describes its condition.
@@ -27,6 +28,7 @@ func (n *Node) facts(ctx context.Context) (*operator.Facts, error) {
 			{For: "the audit log", Free: log.Free, Low: log.Level != audit.Green},
 		},
 	}
+	f.Place = n.members.PlaceOf(st.NodeID)
 	for _, c := range n.checks(ctx) {
 		f.Health[c.name] = word(c.err)
 	}
@@ -116,7 +118,10 @@ const factsTimeout = 5 * time.Second
 // AllFacts asks every node of the region for its facts.
 func (n backend) AllFacts(ctx context.Context) *operator.AllFacts {
 	answers, silent := askNodes[operator.Facts](ctx, n.Node, factsTimeout, methodNodeFacts, toAll(n.Node, struct{}{}))
-	out := &operator.AllFacts{Nodes: []*operator.Facts{}, Silent: silent}
+	out := &operator.AllFacts{Nodes: []*operator.Facts{}, Silent: silent, SilentPlaces: map[string]membership.Place{}}
+	for id := range silent {
+		out.SilentPlaces[id] = n.members.PlaceOf(id)
+	}
 	for _, f := range answers {
 		out.Nodes = append(out.Nodes, &f)
 	}

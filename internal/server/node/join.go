@@ -39,6 +39,7 @@ func JoinWith(ctx context.Context, cfg *config.File, outside Outside, j membersh
 		return fmt.Errorf("the node's key: %w", err)
 	}
 	j.NodeID, j.Address, j.Region, j.HSM, j.Key, j.Network = id, clusterAddress(cfg), cfg.Region, outside.HSM, key, outside.Network
+	j.Place = membership.Place{Name: nodeName(cfg), Site: cfg.Site}
 	joined, err := membership.JoinRegion(ctx, j)
 	if err != nil {
 		return fmt.Errorf("join: %w", err)

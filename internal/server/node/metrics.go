@@ -62,7 +62,7 @@ func registerNodeMetrics(n *Node) {
 		gauge("trent_snapshot_last_success_timestamp_seconds", "Unix time of this node's last scheduled snapshot that was verified and shipped; 0 if there is none.",
 			func() float64 { return float64(n.saved.Load()) })
 	}
-	n.metrics.MustRegister(&n.certificates, reachedHSMs{n}, n.volumes, riskCollector{n}, backupCollector{n})
+	n.metrics.MustRegister(&n.certificates, reachedHSMs{n}, n.volumes, riskCollector{n}, backupCollector{n}, standbyCollector{n})
 	n.metrics.MustRegister(storageCollector{n.cluster.State}, clientExpiryCollector{n.cluster.State})
 	n.metrics.MustRegister(newExpiryCollector(n.cfg.Region, n.cluster.State, n.service.Now))
 	n.metrics.MustRegister(&raftCollector{status: n.cluster.Status, metrics: raftMetrics()})

@@ -236,6 +236,7 @@ func openAt(cfg *config.File, raftDir string, log *slog.Logger, bootstrap bool, 
 		RecordOperator: func(ev region.OperatorEvent) []byte { return api.OperatorRecord(cfg.Region, ev) },
 	})
 	n.members = membership.New(n.service, n.cluster, n.wire)
+	n.members.SetPlace(configuredPlace(cfg))
 	if outside.Level != 0 {
 		n.members.SetLevel(outside.Level)
 	}
@@ -381,6 +382,7 @@ func (n *Node) Work() {
 	n.cluster.WhileLeader("schedule", func(ctx context.Context, _ uint64) { n.service.Schedule(ctx) })
 	n.cluster.WhileLeader("key stores", func(ctx context.Context, _ uint64) { n.service.TendKeyStores(ctx) })
 	n.cluster.WhileLeader("domain key", func(ctx context.Context, _ uint64) { n.members.Rotate(ctx) })
+	n.cluster.WhileLeader("sites", func(ctx context.Context, _ uint64) { n.members.KeepSites(ctx) })
 	go n.service.ReportUsage(n.life)
 	if n.regions != nil {
 		n.regions.Link().Handle(n.engine)

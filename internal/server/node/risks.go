@@ -45,6 +45,8 @@ type peerRisks struct {
 	found   map[string][]operator.Risk // by node; one that did not answer is missing
 	dead    []string                   // voters
 	backups map[string]peerBackup
+
+	deadStandbys []string
 }
 
 func (n *Node) peerRisks() peerRisks {
@@ -121,6 +123,8 @@ func (n *Node) askRisks(ctx context.Context) {
 		for _, m := range n.cluster.Members(limit) {
 			if m.Voter && !m.Reachable {
 				p.dead = append(p.dead, m.ID)
+			} else if !m.Reachable && n.cluster.State().Node(m.ID).Standby() {
+				p.deadStandbys = append(p.deadStandbys, m.ID)
 			}
 		}
 	}

@@ -26,6 +26,7 @@ type Options struct {
 	// Address is the name or IP address at which clients and other nodes reach this machine.
 	Address                  string
 	Region, Account, DataDir string
+	NodeName, Site           string
 
 	Seal, TPMDevice, PINFile  string
 	PKCS11Module, PKCS11Token string
@@ -80,6 +81,8 @@ func Edit(path string, src []byte, o *Options, shared *Shared) (*config.File, er
 	setText(root, "region", o.Region)
 	setText(root, "account", o.Account)
 	setPath(root, "data_dir", o.DataDir)
+	setText(root, "node_name", o.NodeName)
+	setText(root, "site", o.Site)
 	o.setHSM(root)
 	o.shareCertificate(root)
 	o.setAPI(root, shared == nil)

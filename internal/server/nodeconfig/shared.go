@@ -45,7 +45,7 @@ var carried = map[string][]string{
 // own lists what every node has for itself, from its file and its flags.
 var own = []string{
 	"data_dir", "admin_socket", "hsm", "audit.dir", "backup.directory", "backup.command", "cluster.address", "cluster.advertise", "cluster.advertise_env",
-	"backup.target", "backup.s3",
+	"backup.target", "backup.s3", "node_name", "site",
 }
 
 const (

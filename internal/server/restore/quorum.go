@@ -84,6 +84,7 @@ func Quorum(ctx context.Context, cfg *config.File, dryRun, yes, newCA bool) (*Qu
 		{Name: "oldCluster", Value: r.OldCluster}, {Name: "lastIndex", Value: fmt.Sprint(r.LastIndex)}, {Name: "lost", Value: strings.Join(r.Left, ", ")},
 		{Name: "newCA", Value: fmt.Sprint(newCA)},
 	}}}
+	b.OwnState = true
 	b.Rehearsal = region.IsRehearsal(g.ClusterID)
 	if err := b.Run(ctx); err != nil {
 		return nil, fmt.Errorf("recover: %w (the previous state is untouched)", err)

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/trentkms/trent/internal/base/effect"
@@ -24,6 +25,10 @@ var (
 		})
 	StepDown = row("POST /v1/step-down", "StepDown", Policy, effect.Changes, "operator step-down",
 		func(ctx context.Context, b *Backend, _ None) (None, error) { return None{}, b.Members.StepDown(ctx) })
+	Switchover = row("POST /v1/switchover", "Switchover", Policy, effect.Changes, "operator switchover",
+		func(ctx context.Context, b *Backend, in SwitchoverRequest) (membership.Switchover, error) {
+			return b.Members.Switchover(ctx, membership.SwitchoverRequest(in))
+		})
 	// A caller who signs this request has a clock that the region does not believe.
 	SetBackTime = row("POST /v1/region-time", "SetBackTime", Socket, effect.Changes, "operator set-back-time",
 		func(ctx context.Context, b *Backend, in SetBackTimeRequest) (membership.TimeChange, error) {
@@ -54,6 +59,20 @@ type membersNode interface {
 type RemoveMemberRequest struct {
 	ID     string `json:"-" path:"id"`
 	DryRun bool   `json:"-" query:"dry-run"`
+}
+
+// SwitchoverRequest is the request of Switchover.
+type SwitchoverRequest membership.SwitchoverRequest
+
+// Bounds of a SwitchoverRequest.
+const maxSites, maxSiteName = 64, 63
+
+func (in *SwitchoverRequest) check() error {
+	badName := func(site string) bool { return site == "" || len(site) > maxSiteName }
+	if len(in.Sites) == 0 || len(in.Sites) > maxSites || slices.ContainsFunc(in.Sites, badName) {
+		return errkind.Invalid.New("name 1 to %d sites, each of 1 to %d characters", maxSites, maxSiteName)
+	}
+	return nil
 }
 
 // SetBackTimeRequest is the request of SetBackTime.

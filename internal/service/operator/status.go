@@ -55,6 +55,11 @@ type Status struct {
 	RegionTime     time.Time `json:"regionTime"`
 	CertUntil      time.Time `json:"certificateUntil,omitzero"`
 	Health         string    `json:"health"`
+	// Place is the node's name and site, and Standby says that it is to have no vote. Sites is nil
+	// while the site of a node is unknown.
+	membership.Place
+	Standby bool              `json:"standby,omitempty"`
+	Sites   []membership.Site `json:"sites,omitempty"`
 	// Rehearsal says that the cluster was restored with --rehearsal.
 	Rehearsal bool `json:"rehearsal,omitempty"`
 	// IdentityHome is the region in which identities are decided, if that is another one. IdentitySeconds is how old they may be here.
@@ -88,6 +93,8 @@ type AllFacts struct {
 	Nodes []*Facts `json:"nodes"`
 	// Silent are the nodes that did not answer, with the reason.
 	Silent map[string]string `json:"silent,omitempty"`
+	// SilentPlaces has their names and sites.
+	SilentPlaces map[string]membership.Place `json:"silentPlaces,omitempty"`
 }
 
 // Facts describe a node's condition, beyond what Raft knows.
@@ -95,6 +102,7 @@ type Facts struct {
 	ID        string    `json:"id"`
 	Version   string    `json:"version"`
 	StartedAt time.Time `json:"startedAt"`
+	membership.Place
 	// Health has for each part of the node "ok" or what is wrong.
 	Health map[string]string `json:"health"`
 	HSM    HSMFacts          `json:"hsm"`
