@@ -22,7 +22,7 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 	t.Parallel()
 	old := releasedProgram(t, trenttest.ReleasedCommit)
 	page := testutil.Must(trenttest.ReleasedFile("docs/operations.md"))(t)
-	testUpgrade(t, manual{binary: old, page: page}, func(b *balanced) error {
+	testUpgrade(t, manual{binary: old, page: page}, false, func(b *balanced) error {
 		_, err := b.as(b.key, b.secret).CreateKey(ctx(t), &kms.CreateKeyInput{KeySpec: "ML_KEM_768", KeyUsage: types.KeyUsageTypeEncapsulateDecapsulate})
 		return err
 	})
@@ -32,7 +32,7 @@ func TestUpgradeOfLastRelease(t *testing.T) {
 	t.Parallel()
 	m := today(t)
 	m.binary = releasedProgram(t, trenttest.ThirdRelease)
-	testUpgrade(t, m, func(b *balanced) error {
+	testUpgrade(t, m, true, func(b *balanced) error {
 		credentials := sigv4.Credentials{AccessKeyID: b.key, SecretAccessKey: []byte(b.secret)}
 		root := testutil.Must(awsclient.At(b.front, b.name, credentials, ""))(t)
 		root.HTTP = &http.Client{Transport: b.transport()}
@@ -54,7 +54,8 @@ func releasedProgram(t *testing.T, commit string) string {
 // node after node, and one of them back again while another one is still old. Clients of root, of a
 // user and of a grant keep calling, with the SDK's standard retries, and none of their calls fails.
 // Afterwards everything is still there, and newFeature, which failed before, succeeds.
-func testUpgrade(t *testing.T, from manual, newFeature func(*balanced) error) {
+// With sites, the region then gets a standby node and switches over and back under the same load.
+func testUpgrade(t *testing.T, from manual, sites bool, newFeature func(*balanced) error) {
 	old := from.binary
 	now := today(t).binary
 	b := newBalanced(t, from)
@@ -66,6 +67,11 @@ func testUpgrade(t *testing.T, from manual, newFeature func(*balanced) error) {
 		b.restart(t, p)
 	}
 
+	var second *secondSite
+	if sites {
+		second = b.prepareStandby(t)
+		second.wantRefused(t)
+	}
 	leader := b.leader()
 	others := b.others(leader)
 	replace(leader, now)
@@ -79,6 +85,9 @@ func testUpgrade(t *testing.T, from manual, newFeature func(*balanced) error) {
 	before.check(t)
 	replace(others[0], now)
 	replace(others[1], now)
+	if sites {
+		second.switchOverAndBack(t, l)
+	}
 	quiet()
 	l.stop()
 	t.Logf("%d calls, %d of them took more than one attempt", l.calls.Load(), l.retried.Load())
@@ -89,6 +98,9 @@ func testUpgrade(t *testing.T, from manual, newFeature func(*balanced) error) {
 	b.binary = now
 	for _, p := range b.nodes {
 		b.must("audit", "verify", filepath.Join(p.dir, "data", "audit"))
+	}
+	if sites {
+		second.takeOver(t, before)
 	}
 }
 
