@@ -38,7 +38,8 @@ func permissionTable(t *testing.T) string {
 		}
 		lines = append(lines, line{action, resource, text + "},"})
 	}
-	for _, op := range api.Operations() {
+	borrows := func(op *api.Operation) bool { return op.Permissions == nil } // the permissions of others
+	for _, op := range slices.Concat(api.Operations(), slices.DeleteFunc(slices.Clone(api.Additions()), borrows)) {
 		resource, flags := policy.ResourceNone, ""
 		if len(op.States.States()) > 0 && op.Conditions != "" { // ListAliases may name a key, but needs its permission on none
 			resource = policy.ResourceKey

@@ -7,7 +7,7 @@ import (
 )
 
 // transitOperations move transit keys from Vault. Their inputs name the permissions: those of
-// CreateKey and ImportKeyMaterial.
+// CreateKey and ImportKeyMaterial, and MoveTransitKey, which kms:Import* does not match.
 func transitOperations() []*Operation {
 	errs := also(ofKey, fault.UnsupportedOperationException, fault.AlreadyExistsException, fault.DisabledException,
 		fault.KeyUnavailableException, fault.LimitExceededException, fault.TagException, fault.InvalidAliasNameException,
@@ -25,6 +25,7 @@ func transitOperations() []*Operation {
 		}, service.GetParametersForTransitImport),
 		define(Row{
 			Name: "ImportTransitVersion", Class: Write, Effects: effect.AddsMaterial,
+			Permissions: []string{"MoveTransitKey"}, Conditions: "OfKey",
 			States: keystate.NotPendingDeletion, Errors: errs, Request: request,
 		}, service.ImportTransitVersion),
 	}

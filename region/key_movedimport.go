@@ -122,8 +122,21 @@ func (in *CheckTransitKeyInput) Check() error {
 	return in.creation().Check()
 }
 
-// Resolve needs kms:ImportKeyMaterial on the key, and for a new key also what CreateKey needs.
+// Resolve needs kms:ImportKeyMaterial and kms:MoveTransitKey on the key, and for a new key also
+// what CreateKey needs. Whoever adds a version that they know can forge ciphertexts and signatures,
+// which no policy that was written for ImportKeyMaterial means to allow.
 func (in *CheckTransitKeyInput) Resolve(r *Resolver) error {
+	if err := in.resolveImport(r); err != nil {
+		return err
+	}
+	move := r.Call.Targets[len(r.Call.Targets)-1]
+	move.Permission = "MoveTransitKey"
+	r.Call.Targets = append(r.Call.Targets, move)
+	return nil
+}
+
+// resolveImport makes kms:ImportKeyMaterial the last target.
+func (in *CheckTransitKeyInput) resolveImport(r *Resolver) error {
 	me := r.Call.Caller.Account
 	cond := Conditions{ExpirationModel: string(shape.ExpirationModelKeyMaterialDoesNotExpire)}
 	if a := r.Call.State.Alias(me, in.AliasName); a != nil {

@@ -51,6 +51,7 @@ ListKeyRotations                    Key No  key   -  K
 ListKeys                            IAM No  *     -
 ListResourceTags                    Key No  key   -  K
 ListRetirableGrants                 IAM No  *     -
+MoveTransitKey                      Key No  key   -  K
 PutKeyPolicy                        Key No  key   -  K BypassPolicyLockoutSafetyCheck PolicyName
 ReEncryptFrom                       Key Yes key   G  C E K ReEncryptOnSameKey
 ReEncryptTo                         Key Yes key   G  C E K ReEncryptOnSameKey

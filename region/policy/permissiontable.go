@@ -46,6 +46,7 @@ var permissions = [...]Permission{
 	{Action: "kms:ListKeys", Resource: ResourceNone},
 	{Action: "kms:ListResourceTags", Resource: ResourceKey, KeyPolicy: true, Keys: keysOfKey},
 	{Action: "kms:ListRetirableGrants", Resource: ResourceNone},
+	{Action: "kms:MoveTransitKey", Resource: ResourceKey, KeyPolicy: true, Keys: keysOfKey},
 	{Action: "kms:PutKeyPolicy", Resource: ResourceKey, KeyPolicy: true, Keys: keysOfKey | 1<<KeyBypassPolicyLockoutSafetyCheck | 1<<KeyPolicyName},
 	{Action: "kms:ReEncryptFrom", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfData | 1<<KeyReEncryptOnSameKey},
 	{Action: "kms:ReEncryptTo", Resource: ResourceKey, KeyPolicy: true, CrossAccount: true, Grant: true, Keys: keysOfData | 1<<KeyReEncryptOnSameKey},

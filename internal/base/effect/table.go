@@ -159,6 +159,7 @@ var actions = index([]row[string]{
 	{"kms:ListKeys", ReadsMetadata},
 	{"kms:ListResourceTags", ReadsMetadata},
 	{"kms:ListRetirableGrants", ReadsMetadata},
+	{"kms:MoveTransitKey", AddsMaterial},
 	{"kms:PutKeyPolicy", GrantsRights | RevokesRights},
 	{"kms:ReEncryptFrom", UsesKey},
 	{"kms:ReEncryptTo", UsesKey},

@@ -54,8 +54,13 @@ func declaredEffects(t *testing.T) *declared {
 	}
 	// Each server makes this row for its own audit log. See TestServedRowsAreKnown in package api.
 	d.event(audit.EventSourceKMS, "ExplainRefusal", effect.ReadsMetadata)
-	for _, op := range api.Operations() { // the additions need the permissions of others
+	for _, op := range api.Operations() {
 		d.kmsActions(op)
+	}
+	for _, op := range api.Additions() {
+		if op.Permissions != nil { // the others need only permissions of other rows
+			d.kmsActions(op)
+		}
 	}
 	for _, action := range secrets.Actions() {
 		d.action(string(action), action.Effects())
