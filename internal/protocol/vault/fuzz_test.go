@@ -2,12 +2,16 @@ package vault
 
 import (
 	"bytes"
+	"crypto"
+	"crypto/x509"
 	"encoding/json"
 	"net/http"
 	"net/url"
 	"testing"
 
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/hsm/hsmtest/publishedrsa"
+	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
 // FuzzRequest parses all that a client sends: path, parameters and ciphertext.
@@ -41,6 +45,33 @@ func FuzzRequest(f *testing.F) {
 			if err != nil || !bytes.Equal(again.blob, c.blob) || !bytes.Equal(again.body, c.body) {
 				t.Errorf("the ciphertext %q changes when it is written again: %v", p.text("ciphertext"), err)
 			}
+		}
+	})
+}
+
+// FuzzFromVault reads bytes as each kind of signature, and as a ciphertext for a moved key.
+func FuzzFromVault(f *testing.F) {
+	public := testutil.Must(x509.MarshalPKIXPublicKey(testutil.Must(publishedrsa.Generate(2048))(f).Public()))(f)
+	k := &fsm.Key{Materials: []fsm.Material{{ID: fsm.MovedID([32]byte{}, 1, 1)}}}
+	for _, seed := range [][]byte{{0x30, 6, 2, 1, 1, 2, 1, 1}, []byte(bodyMagic + "\x00\x01ab"), make([]byte, 256), bytes.Repeat([]byte{0xff}, 256)} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		_, _ = parseECDSA(b) // it must not panic
+		sig := testutil.Must(parseECDSA(testutil.Must(fromJWS(b))(t)))(t)
+		half := len(b) / 2
+		if again := append(sig.R.FillBytes(make([]byte, half)), sig.S.FillBytes(make([]byte, len(b)-half))...); !bytes.Equal(again, b) {
+			t.Errorf("the JWS signature %x becomes %x, want it unchanged", b, again)
+		}
+		for _, h := range []crypto.Hash{crypto.SHA256, crypto.SHA512} {
+			ofNoOtherKey("RSA_2048", public, h, b)
+			if n := saltLength(public, h, b); n > 256-h.Size()-2 {
+				t.Errorf("saltLength(%v, %x) = %d, want a salt that fits", h, b, n)
+			}
+		}
+		_, moved, err := parseCiphertext(k, versioned(7, b, standard))
+		if len(b) > 0 && (err != nil || moved == nil || moved.Version != 7 || !bytes.Equal(moved.Sealed, b)) {
+			t.Errorf("parseCiphertext(%x) = %v, %v, want all of it as version 7 of Vault", b, moved, err)
 		}
 	})
 }

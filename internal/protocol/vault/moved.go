@@ -47,6 +47,11 @@ func givenNumber(k *fsm.Key) int64 {
 	return int64(n) //nolint:gosec // it has 30 bits
 }
 
+// unnumbered reports whether a key was imported by KMS's API, and may be any version of Vault's.
+func unnumbered(k *fsm.Key) bool {
+	return k.Origin == string(shape.OriginExternal) && !wasMoved(k) && givenNumber(k) == 0
+}
+
 // numbered yields a key's materials with their versions. Moved ones have Vault's numbers, and the
 // others follow them. So these shift if later versions are moved, which does no harm: Trent's
 // ciphertexts name their material themselves.

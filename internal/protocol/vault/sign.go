@@ -148,11 +148,16 @@ func verify(x *exchange) (plan, error) {
 		_, malformed = parseECDSA(sig)
 	}
 	var salt shape.Opt[int]
-	if m := verifier(k, version); s.pss && m != nil {
-		salt = shape.Some(cmp.Or(s.salt, saltLength([]byte(m.Public), s.hash, sig)))
+	var public []byte
+	if m := verifier(k, version); m != nil {
+		public = []byte(m.Public)
 	}
+	if s.pss {
+		salt = shape.Some(cmp.Or(s.salt, saltLength(public, s.hash, sig)))
+	}
+	certain := unnumbered(k) && ofNoOtherKey(shape.KeySpec(k.Spec), public, s.hash, sig)
 	in := &region.VerifyInput{KeyID: alias, Message: s.message, MessageType: s.kind, SigningAlgorithm: s.algorithm, Signature: sig}
-	p := x.verification("Verify", in.WithVersion(movedOnly(k, version), salt), k, version)
+	p := x.verification("Verify", in.WithVersion(movedOnly(k, version), salt), k, version, certain)
 	p.check = cmp.Or(p.check, malformed)
 	if s.ed25519ph {
 		p.kms = inconclusive{p.kms, invalid("the signature is not one of pure Ed25519, and Ed25519ph cannot be checked")}
@@ -178,8 +183,8 @@ func verifier(k *fsm.Key, version int32) *fsm.Material {
 
 // verification plans Verify or VerifyMac. exchange.Encode answers a mismatch with valid=false,
 // which says that the version named has not made it. Where Trent cannot know that, it is an error
-// instead.
-func (x *exchange) verification(operation string, in region.Input, k *fsm.Key, version int32) plan {
+// instead. certain says that no other version can have made it either.
+func (x *exchange) verification(operation string, in region.Input, k *fsm.Key, version int32, certain bool) plan {
 	p := x.kms(operation, in, func(any) (any, error) { return object{"valid": true}, nil })
 	what := "signature"
 	if operation == "VerifyMac" {
@@ -189,9 +194,11 @@ func (x *exchange) verification(operation string, in region.Input, k *fsm.Key, v
 	case k.Spec == string(shape.KeySpecSymmetricDefault): // KMS refuses it
 	case wasMoved(k):
 		p.check = checkMoved(what, k, version)
-	case k.Origin == string(shape.OriginExternal) && givenNumber(k) == 0:
+	case unnumbered(k) && certain:
+	case unnumbered(k):
 		p.kms = inconclusive{p.kms, invalid("cannot tell whether the %s is valid: it is not of the imported material, but may be of another "+
-			"version in Vault. 'trent vault copy' brings all versions; or the tag %s says which one the key is", what, tagPrefix+numberTag)}
+			"version in Vault. 'trent vault copy' brings all versions; or the tag %s says which one the key is: 1 if it is not from Vault",
+			what, tagPrefix+numberTag)}
 	case int64(version) > latest(k):
 		p.kms = inconclusive{p.kms, invalid("invalid %s: version is too new: the key has only version %d", what, latest(k))}
 	case int64(version) < latest(k):
@@ -245,7 +252,7 @@ func verifyMAC(x *exchange, alias string, k *fsm.Key, text string) (plan, error)
 		return plan{}, err
 	}
 	in := &region.VerifyMacInput{KeyID: alias, Message: shape.NewSecret(x.params.bytes("input")), Mac: mac, MacAlgorithm: x.macAlgorithm()}
-	p := x.verification("VerifyMac", in.WithVersion(movedOnly(k, version)), k, version)
+	p := x.verification("VerifyMac", in.WithVersion(movedOnly(k, version)), k, version, len(mac) != x.hash().Size())
 	p.check = cmp.Or(checkMACKey(k), p.check)
 	return p, nil
 }

@@ -6,6 +6,19 @@ import (
 	"testing"
 )
 
+// knownToBeFalse has what no version can have made, so that the answer needs no tag.
+var knownToBeFalse = map[string][]string{
+	"ed25519": {`PUT transit/verify/ed25519 {"input":"aGk=","signature":"vault:v1:AAAA"} => 200 "valid":false`},
+	"hmac":    {`PUT transit/verify/hmac {"input":"aGk=","hmac":"vault:v1:AAAA"} => 200 "valid":false`},
+	"rsa": {
+		`PUT transit/verify/rsa {"input":"aGk=","signature":"vault:v1:AAAA"} => 200 "valid":false`,
+		`PUT transit/sign/rsa {"input":"aGk="} => 200`,
+		`PUT transit/verify/rsa {"input":"aG8=","signature":"$signature"} => 200 "valid":false`,
+		`PUT transit/sign/rsa {"input":"aGk=","signature_algorithm":"pkcs1v15"} => 200`,
+		`PUT transit/verify/rsa {"input":"aG8=","signature_algorithm":"pkcs1v15","signature":"$signature"} => 200 "valid":false`,
+	},
+}
+
 // TestCannotCheck imports version 2 of Vault's keys with KMS's API. What version 1 has made is then
 // no forgery, and Trent does not call it one.
 func TestCannotCheck(t *testing.T) {
@@ -34,6 +47,9 @@ func TestCannotCheck(t *testing.T) {
 		}
 		expect("2", "hello", `"valid":true`)
 		expect("1", "hello", "cannot tell")
+		for _, line := range knownToBeFalse[name] {
+			admin.want(line)
+		}
 		l.callKMS("TagResource", object{"KeyId": id, "Tags": []object{{"TagKey": "vault:version", "TagValue": "2"}}})
 		expect("2", "other", `"valid":false`)
 		expect("1", "hello", "too old")

@@ -3,6 +3,7 @@ package vault
 import (
 	"bytes"
 	"crypto"
+	"crypto/ed25519"
 	"crypto/rsa"
 	"crypto/subtle"
 	"crypto/x509"
@@ -59,28 +60,57 @@ func fromJWS(raw []byte) ([]byte, error) {
 	return asn1.Marshal(ecdsaSignature{new(big.Int).SetBytes(raw[:half]), new(big.Int).SetBytes(raw[half:])})
 }
 
-// saltLength reads the length of the salt from an RSASSA-PSS signature (RFC 8017, 9.1.2), since an
-// HSM has to be told it. It verifies nothing. For what is no such signature, any result will do.
-func saltLength(public []byte, h crypto.Hash, sig []byte) int {
+// encodedMessage applies an RSA public key to a signature (RFC 8017, 5.2.2). It returns nil for
+// another kind of key, and for a signature of the wrong length.
+func encodedMessage(public, sig []byte) []byte {
 	parsed, _ := x509.ParsePKIXPublicKey(public)
 	key, ok := parsed.(*rsa.PublicKey)
 	if !ok || len(sig) != key.Size() {
-		return h.Size()
+		return nil
 	}
-	message := new(big.Int).Exp(new(big.Int).SetBytes(sig), big.NewInt(int64(key.E)), key.N).FillBytes(make([]byte, len(sig)))
+	return new(big.Int).Exp(new(big.Int).SetBytes(sig), big.NewInt(int64(key.E)), key.N).FillBytes(make([]byte, len(sig)))
+}
+
+// pssBlock unmasks the data block of RSASSA-PSS (RFC 8017, 9.1.2): zeros, a 1, and the salt.
+func pssBlock(message []byte, h crypto.Hash) []byte {
 	end := len(message) - h.Size() - 1
-	block, seed := message[:end], message[end:len(message)-1]
+	if end <= 0 {
+		return nil
+	}
 	var mask []byte
-	for counter := uint32(0); len(mask) < len(block); counter++ { // MGF1
+	for counter := uint32(0); len(mask) < end; counter++ { // MGF1
 		digest := h.New()
-		_, _ = digest.Write(binary.BigEndian.AppendUint32(slices.Clone(seed), counter)) // never fails
+		_, _ = digest.Write(binary.BigEndian.AppendUint32(slices.Clone(message[end:len(message)-1]), counter)) // never fails
 		mask = digest.Sum(mask)
 	}
-	subtle.XORBytes(block, block, mask)
-	block[0] &= 0x7f // all moduli fill whole bytes
-	salt, ok := bytes.CutPrefix(bytes.TrimLeft(block, "\x00"), []byte{1})
+	subtle.XORBytes(mask, mask, message[:end])
+	mask[0] &= 0x7f // all moduli fill whole bytes
+	return mask[:end]
+}
+
+// saltLength reads the length of the salt from an RSASSA-PSS signature, since an HSM has to be told
+// it. It verifies nothing. For what is no such signature, any result will do.
+func saltLength(public []byte, h crypto.Hash, sig []byte) int {
+	salt, ok := bytes.CutPrefix(bytes.TrimLeft(pssBlock(encodedMessage(public, sig), h), "\x00"), []byte{1})
 	if !ok {
 		return h.Size()
 	}
 	return len(salt)
+}
+
+// ofNoOtherKey reports whether the form of a signature shows that no other key of the spec has made
+// it: its length is wrong, or the public key uncovers more padding than chance gives. Signatures of
+// ECDSA, and of PSS with the longest salt, never show that.
+func ofNoOtherKey(spec shape.KeySpec, public []byte, h crypto.Hash, sig []byte) bool {
+	const beyondChance = 16 // bytes
+	if size, fixed := signatureSizes[spec]; !fixed || len(sig) != size {
+		return fixed
+	}
+	message := encodedMessage(public, sig)
+	return bytes.HasPrefix(message, append([]byte{0, 1}, bytes.Repeat([]byte{0xff}, beyondChance)...)) ||
+		bytes.HasPrefix(pssBlock(message, h), make([]byte, beyondChance))
+}
+
+var signatureSizes = map[shape.KeySpec]int{
+	shape.KeySpecEd25519: ed25519.SignatureSize, "RSA_2048": 2048 / 8, "RSA_3072": 3072 / 8, "RSA_4096": 4096 / 8,
 }
