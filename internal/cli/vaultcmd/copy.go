@@ -98,7 +98,12 @@ func copyKeys(ctx context.Context, c *transitcopy.Copy, out io.Writer) error {
 		verb = "would be copied"
 	}
 	err := terminal.Say(out, "%s %s, %d there already, %d not checked against Vault.\n"+
-		"Vault's HMACs are good in Trent only for keys of the type hmac.\n", cli.Count(c.Copied, "version"), verb, c.There, c.Unchecked)
+		"Vault's HMACs are good in Trent only for keys of the type hmac, and its ciphertexts only up to a request of 4 MiB.\n"+
+		"Keys and versions that Vault makes from now on need another copy.\n", cli.Count(c.Copied, "version"), verb, c.There, c.Unchecked)
+	if err == nil && len(c.Partial) > 0 {
+		err = terminal.Say(out, "Before you switch Vault off, read the lines of these keys, whose RSA ciphertexts or old versions stay behind: %s\n",
+			strings.Join(c.Partial, ", "))
+	}
 	if err != nil || c.Refused == 0 {
 		return err
 	}

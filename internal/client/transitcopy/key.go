@@ -70,6 +70,11 @@ func (k *key) oldest() int32 { return max(k.MinDecryption, k.MinAvailable, 1) }
 
 func (k *key) encrypts() bool { return vault.KeySpec(k.Type) == shape.KeySpecSymmetricDefault }
 
+func (k *key) isRSA() bool { return strings.HasPrefix(k.Type, "rsa-") }
+
+// leavesVersions reports whether Vault keeps versions that it does not export.
+func (k *key) leavesVersions() bool { return max(k.MinAvailable, 1) < k.oldest() }
+
 // obstacle says why no region can take the key, "" if one can.
 func (k *key) obstacle() string {
 	switch {
@@ -95,14 +100,19 @@ func (k *key) obstacle() string {
 
 // remarks are what does not move with the key.
 func (k *key) remarks() (all []string) {
-	if first := max(k.MinAvailable, 1); first < k.oldest() {
+	if k.leavesVersions() {
 		all = append(all, fmt.Sprintf("versions below %d are left out: lower min_decryption_version in Vault if you need them", k.oldest()))
 	}
-	if strings.HasPrefix(k.Type, "rsa-") {
-		all = append(all, "in Trent it only signs and verifies: encrypt its ciphertexts again")
+	if k.isRSA() {
+		all = append(all, "ITS CIPHERTEXTS DO NOT OPEN in Trent, where it only signs and verifies: encrypt that data again with another key")
 	}
-	if k.Type == "hmac" {
-		all = append(all, "in Trent it computes and verifies HMACs only with sha2-256")
+	switch {
+	case k.Type == "hmac":
+		all = append(all, "in Trent it computes and verifies HMACs only with sha2-256, of 1 to 4,096 bytes")
+	case k.Type == "ed25519":
+		all = append(all, "in Trent it signs and verifies only inputs of 1 to 4,096 bytes")
+	case !k.encrypts():
+		all = append(all, "in Trent it signs and verifies only with sha2-256, sha2-384 and sha2-512")
 	}
 	if k.RotationPeriod > 0 {
 		all = append(all, "auto_rotate_period is not copied, and Vault goes on rotating the key")

@@ -40,8 +40,12 @@ type Copy struct {
 
 	// Copied, There and Unchecked count versions, Refused counts keys.
 	Copied, There, Unchecked, Refused int
+	// Partial are the keys that were copied without their old versions or their ciphertexts.
+	Partial []string
 
 	wrapping *wrapping
+	// done are the keys that were copied, as Vault showed them before.
+	done []*key
 }
 
 type members = map[string]any
@@ -78,15 +82,44 @@ func (c *Copy) Run(ctx context.Context) error {
 			c.say(name, "skipped: it is the public wrapping key of a copy that runs or was stopped")
 			continue
 		}
-		switch err := c.key(ctx, name); {
-		case concernsOneKey(err):
-			c.Refused++
-			c.say(name, "NOT COPIED: %v", err)
-		case err != nil:
-			return fmt.Errorf("key %q: %w", name, err)
+		if err := c.settle(name, c.key(ctx, name)); err != nil {
+			return err
 		}
 	}
+	return c.findChanges(ctx, names)
+}
+
+// settle reports an error that concerns only one key, and returns any other.
+func (c *Copy) settle(name string, err error) error {
+	switch {
+	case concernsOneKey(err):
+		c.Refused++
+		c.say(name, "NOT COPIED: %v", err)
+	case err != nil:
+		return fmt.Errorf("key %q: %w", name, err)
+	}
 	return nil
+}
+
+// findChanges reports the keys and versions that Vault has got while the copy ran.
+func (c *Copy) findChanges(ctx context.Context, before []string) error {
+	for _, k := range c.done {
+		now, err := c.read(ctx, k.Name)
+		if err == nil && (now.Latest != k.Latest || now.oldest() < k.oldest()) {
+			err = refusal(fmt.Sprintf("Vault has versions %d to %d by now: repeat the copy", now.oldest(), now.Latest))
+		}
+		if err := c.settle(k.Name, err); err != nil {
+			return err
+		}
+	}
+	names, err := c.names(ctx)
+	for _, name := range names {
+		if !slices.Contains(before, name) && !wrappingName.MatchString(name) {
+			c.Refused++
+			c.say(name, "NOT COPIED: it is new in Vault: repeat the copy")
+		}
+	}
+	return err
 }
 
 func (c *Copy) names(ctx context.Context) ([]string, error) {
@@ -164,28 +197,28 @@ func (c *Copy) key(ctx context.Context, name string) error {
 	for _, remark := range k.remarks() {
 		c.say(name, "%s", remark)
 	}
+	if k.leavesVersions() || k.isRSA() {
+		c.Partial = append(c.Partial, name)
+	}
+	c.done = append(c.done, k)
 	return nil
 }
 
-// confirm wants Trent to have every version that Vault has by now, with the same public key.
+// confirm wants Trent to have every version, with the same public key as Vault.
 func (c *Copy) confirm(ctx context.Context, k *key) error {
 	if c.DryRun {
 		return nil
 	}
-	now, err := c.read(ctx, k.Name)
+	there, err := c.versionsThere(ctx, k)
 	if err != nil {
 		return err
 	}
-	there, err := c.versionsThere(ctx, now)
-	if err != nil {
-		return err
-	}
-	for number := now.oldest(); number <= now.Latest; number++ {
+	for number := k.oldest(); number <= k.Latest; number++ {
 		ours, has := there[number]
 		if !has {
-			return refusal(fmt.Sprintf("Vault has got version %d meanwhile: repeat the copy", number))
+			return refusal(fmt.Sprintf("Trent has lost version %d meanwhile: repeat the copy", number))
 		}
-		if !bytes.Equal(ours.public, now.Keys[number].public) {
+		if !bytes.Equal(ours.public, k.Keys[number].public) {
 			return refusal(fmt.Sprintf("version %d has another public key than in Vault", number))
 		}
 	}

@@ -1,6 +1,9 @@
 package vault_test
 
 import (
+	"crypto/aes"
+	"crypto/cipher"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -67,6 +70,20 @@ func largest(c *client) map[string]string {
 
 		"token read token/lookup-self": "GET auth/token/lookup-self", "token write token/lookup-self": "POST auth/token/lookup-self",
 		"token write token/renew-self": "POST auth/token/renew-self", "token write token/revoke-self": "POST auth/token/revoke-self",
+	}
+}
+
+// largestMoved copies keys from Vault, and returns bodies for them that are nearly too long, by
+// path.
+func (l *lab) largestMoved() map[string]string {
+	t, from := l.T, newReplay(l.T)
+	l.copies(l.copier(from.client, "transit", "aes", "p256"), "")
+	block := testutil.Must(aes.NewCipher(from.Keys["aes"].Material["1"]))(t)
+	sealed := testutil.Must(cipher.NewGCMWithRandomNonce(block))(t).Seal(nil, nil, make([]byte, 3000<<10), nil) //nolint:gosec // it draws the nonce
+	body := `{"ciphertext":"vault:v1:` + base64.StdEncoding.EncodeToString(sealed) + `"}`
+	return map[string]string{
+		"transit/decrypt/aes": body, "transit/rewrap/aes": body,
+		"transit/verify/p256": `{"input":"eA==","marshaling_algorithm":"jws","signature":"vault:v1:` + base64.RawURLEncoding.EncodeToString(sealed) + `"}`,
 	}
 }
 
@@ -157,6 +174,12 @@ func TestMemory(t *testing.T) {
 				size = testutil.Must(io.Copy(io.Discard, resp.Body))(t)
 				status = resp.StatusCode
 			})
+		}
+	}
+	for path, body := range l.largestMoved() {
+		memorytest.Check(t, path, send(c.token, http.MethodPost, path, body))
+		if status != http.StatusOK && !strings.Contains(path, "verify") { // no signature is that long
+			t.Errorf("POST %s answers %d, want success", path, status)
 		}
 	}
 	const last = "token write token/revoke-self"

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -59,7 +60,8 @@ func (l *lab) moveIn(from *client, all []made, rotateLater func() []made) *clien
 	to.want(`GET old/keys/aes => 404`)
 
 	run("--make-exportable", true, "25 versions copied, 0 there already, 1 not checked", "aes: made exportable", "x-convergent: NOT COPIED: it is convergent",
-		"x-derived: NOT COPIED", "x-long: NOT COPIED: it has 64 bytes", "trimmed: versions below 3 are left out", "rsa: .*only signs", "HMACs")
+		"x-derived: NOT COPIED", "x-long: NOT COPIED: it has 64 bytes", "trimmed: versions below 3 are left out", "rsa: ITS CIPHERTEXTS DO NOT OPEN", "HMACs",
+		"ed25519: .*4,096 bytes", "stay behind: rsa, trimmed\n")
 	from.want(`GET transit/keys/x-long => 200 "exportable":false`)
 	if names := from.call("GET", "transit/keys?list=true", nil)["keys"].([]any); len(names) != len(sourceKeys) {
 		t.Errorf("Vault has the keys %v after the copy, want only its own", names)
@@ -209,6 +211,53 @@ func TestCopyTransitAfterAKill(t *testing.T) {
 	}
 }
 
+// meanwhile is a transport that does something before each request.
+type meanwhile func(*http.Request)
+
+func (f meanwhile) RoundTrip(r *http.Request) (*http.Response, error) {
+	f(r)
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+// TestCopyTransitWhileVaultChanges rotates one key and makes another while a third is copied.
+func TestCopyTransitWhileVaultChanges(t *testing.T) {
+	t.Parallel()
+	l, from := newLab(t), newReplay(t)
+	all := from.Keys
+	from.change(func() { from.Keys = map[string]*recordedKey{"aes": all["aes"], "chacha": all["chacha"]} })
+	c := l.copier(from.client, "transit")
+	c.From.HTTP = &http.Client{Transport: meanwhile(func(r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/keys/chacha/config") {
+			from.change(func() { from.Keys["aes"].Shown, from.Keys["late"] = all["aes"].Shown[1:], all["aes128"] })
+		}
+	})}
+	l.copies(c, "(?s)aes: NOT COPIED: Vault has versions 1 to 3 by now.*late: NOT COPIED: it is new")
+	l.copies(l.copier(from.client, "transit"), "")
+}
+
+func TestMovedKeysAfterARestore(t *testing.T) {
+	l, from := newLab(t), newReplay(t)
+	keys := []string{"aes", "derived128", "chacha", "trimmed", "p256", "rsa", "hmac"}
+	l.copies(l.copier(from.client, "transit", keys...), "")
+	f := l.File
+	snapshot, conf := filepath.Join(t.TempDir(), "snapshot"), filepath.Join(t.TempDir(), "node.hcl")
+	testutil.Must(l.Trent(l.ID, l.Secret, "operator", "snapshot", "save", snapshot))(t)
+	l.Stop()
+	text := fmt.Sprintf("region = %q\naccount = %q\ndata_dir = %q\nhsm \"embedded\" {\n  pin_file = %q\n}\n"+
+		"listener \"api\" {\n  address = \"127.0.0.1:0\"\n  plain_http = true\n}\naudit {\n  dir = %q\n}\n",
+		f.Region, f.Account, f.DataDir, f.HSM.PINFile, f.Audit.Dir)
+	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	testutil.Must(l.Trent("", "", "operator", "snapshot", "restore", snapshot, "--replace", "--accept-restoring-deleted-keys", "--config", conf))(t)
+	l = labAt(t, nodetest.ServeNode(t, f, nodetest.Open(t, f, false), l.ID, l.Secret))
+	admin := l.admin()
+	admin.accepts("transit", of(from.Made, keys...))
+	later := from.rotateLater()
+	l.copies(l.copier(from.client, "transit", keys...), "")
+	admin.accepts("transit", later)
+}
+
 func (l *lab) keyOf(alias string) *fsm.Key {
 	st := testutil.Must(l.Node.Service().View(l.T.Context()))(l.T)
 	return st.Key(l.File.Account, st.Alias(l.File.Account, alias).KeyID)
@@ -267,11 +316,18 @@ func TestCopyTransitRefusals(t *testing.T) {
 	denied := l.copier(from.client, "transit", "p256", "p521")
 	denied.To = &mover
 	l.copies(denied, "(?s)p256: NOT COPIED: AccessDenied.*kms:ImportKeyMaterial.*p521: NOT COPIED: AccessDenied.*kms:ImportKeyMaterial")
-	l.iam(l.root, "PutUserPolicy", "UserName", "mover", "PolicyName", "p", "PolicyDocument", `{"Version":"2012-10-17","Statement":{"Effect":"Allow",
-		"Action":["kms:CreateKey","kms:CreateAlias","kms:TagResource","kms:ImportKeyMaterial"],"Resource":"*"}}`)
-	allowed := l.copier(from.client, "transit", "p521", "aes128")
-	allowed.To = &mover
-	l.copies(allowed, "")
+
+	// The right to import adds no version without kms:MoveTransitKey.
+	for _, c := range []struct{ actions, key, refusal string }{
+		{`"kms:Import*"`, "p256", "AccessDenied.*kms:MoveTransitKey"}, {`"kms:Import*"`, "p521", "AccessDenied.*kms:MoveTransitKey"},
+		{`"kms:ImportKeyMaterial","kms:MoveTransitKey"`, "p521", ""}, {`"kms:ImportKeyMaterial","kms:MoveTransitKey"`, "aes128", ""},
+	} {
+		l.iam(l.root, "PutUserPolicy", "UserName", "mover", "PolicyName", "p", "PolicyDocument", `{"Version":"2012-10-17","Statement":{"Effect":"Allow",
+			"Action":["kms:CreateKey","kms:CreateAlias","kms:TagResource",`+c.actions+`],"Resource":"*"}}`)
+		limited := l.copier(from.client, "transit", c.key)
+		limited.To = &mover
+		l.copies(limited, c.refusal)
+	}
 
 	// No version is replaced, and the tokens of the two kinds of import do not mix.
 	transit := l.callKMS("GetParametersForTransitImport", object{})

@@ -53,9 +53,14 @@ func labOf(t *testing.T, f *config.File, more ...config.Listener) *lab {
 	if err := f.Complete(f.DataDir); err != nil {
 		t.Fatal(err)
 	}
-	s := &clitest.Served{Served: nodetest.Serve(t, f)}
+	return labAt(t, nodetest.Serve(t, f))
+}
+
+func labAt(t *testing.T, served *nodetest.Served) *lab {
+	t.Helper()
+	s := &clitest.Served{Served: served}
 	s.Commands = append(s.Commands, vaultcmd.Command, operatorcmd.Command)
-	return &lab{s, testutil.Must(awsclient.At(s.URL, f.Region, clitest.Credentials(s.ID, s.Secret, ""), ""))(t)}
+	return &lab{s, testutil.Must(awsclient.At(s.URL, s.File.Region, clitest.Credentials(s.ID, s.Secret, ""), ""))(t)}
 }
 
 func (l *lab) enrol(c vaultenrol.Client) *client {
