@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -243,12 +244,16 @@ func TestCompareGuessesNoPassword(t *testing.T) {
 	t.Parallel()
 	l := newGrantLab(t)
 	root, r := l.root(owner), l.newRing(`"Action":"secrets:CreateSecret"`)
-	const long = `,"Value":"c2l4dGVlbiBieXRlIGtleQ=="`
+	value := func(v string) string { return `,"Value":"` + base64.StdEncoding.EncodeToString([]byte(v)) + `"` }
+	long := value("sixteen bytes \xff\x00")
 	for secret, want := range map[string]string{
-		`"SecretId":"key"` + long:                        `"Equal":true`,
-		`"SecretId":"short","Value":"b25l"`:              "UnsupportedOperationException",
-		`"SecretId":"data","Type":"SecretData"` + long:   "UnsupportedOperationException",
-		`"SecretId":"document","Type":"KeyValue"` + long: "UnsupportedOperationException",
+		`"SecretId":"key"` + long:                                            `"Equal":true`,
+		`"SecretId":"hex"` + value("8f14e45fceea167a5a36dedd4bea2543"):       `"Equal":true`,
+		`"SecretId":"password"` + value("Tr0ub4dor&3-höhe\n"):                "UnsupportedOperationException",
+		`"SecretId":"padded"` + value("password"+strings.Repeat("\x00", 24)): "UnsupportedOperationException",
+		`"SecretId":"short","Value":"b25l"`:                                  "UnsupportedOperationException",
+		`"SecretId":"data","Type":"SecretData"` + long:                       "UnsupportedOperationException",
+		`"SecretId":"document","Type":"KeyValue"` + long:                     "UnsupportedOperationException",
 	} {
 		r.call(root, "CreateSecret", secret, succeeds)
 		r.call(root, "CompareSecretValue", secret, want)

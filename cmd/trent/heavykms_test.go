@@ -92,7 +92,7 @@ var heavyKMS = map[string]heavy{
 	"UndeleteSecret": onSecret("VersionNumber", 1),
 	"UpdateSecret":   onSecret("State", "Compromised", "RemoveNames", slices.Repeat([]string{strings.Repeat("n", 512)}, 16)),
 
-	"CompareSecretValue": onSecret("Value", make([]byte, 64<<10)),
+	"CompareSecretValue": onSecret("Value", slices.Repeat([]byte("a"), 64<<10)),
 
 	"ConnectCustomKeyStore":    noStore(),
 	"DeleteCustomKeyStore":     noStore(),

@@ -1,9 +1,13 @@
 package secrets
 
 import (
+	"bytes"
 	"context"
 	"crypto/subtle"
 	"slices"
+	"strconv"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/trentkms/trent/fsm"
 	"github.com/trentkms/trent/region"
@@ -29,8 +33,19 @@ type CompareOutput struct {
 	Equal bool `wire:"Equal"`
 }
 
-// minCompared is the size of the shortest key that nobody can guess.
-const minCompared = 16
+// The sizes of the shortest key that nobody can guess, and of that key in hexadecimal.
+const (
+	minCompared     = 16
+	minComparedText = 32
+)
+
+// guessable reports whether a value may be a password, also one that is padded to a key's size. It
+// is asked of the caller's value, so that a refusal tells nothing about the stored one.
+func guessable(value []byte) bool {
+	text := bytes.TrimRight(value, "\x00\t\r\n ")
+	isText := utf8.Valid(text) && !bytes.ContainsFunc(text, unicode.IsControl)
+	return len(value) < minCompared || isText && len(text) < minComparedText
+}
 
 // Compare takes only keys: a password or another short value could be guessed by comparing.
 func Compare(s *region.Service, ctx context.Context, c *region.Call, in *CompareInput) (*CompareOutput, error) {
@@ -39,8 +54,9 @@ func Compare(s *region.Service, ctx context.Context, c *region.Call, in *Compare
 	if err != nil {
 		return nil, err
 	}
-	if !slices.Contains([]string{TypeSymmetricKey, TypePrivateKey, TypePublicKey}, secret.Type) || in.Value.Len() < minCompared {
-		return nil, fault.New(fault.UnsupportedOperationException, "Only keys of at least %d bytes are compared.", minCompared)
+	if !slices.Contains([]string{TypeSymmetricKey, TypePrivateKey, TypePublicKey}, secret.Type) || guessable(in.Value.Bytes()) {
+		return nil, fault.New(fault.UnsupportedOperationException,
+			"Only keys of at least %d bytes are compared, or of %d if they are text.", minCompared, minComparedText)
 	}
 	if err := k.usable(); err != nil {
 		return nil, err
@@ -58,7 +74,9 @@ func Compare(s *region.Service, ctx context.Context, c *region.Call, in *Compare
 		return nil, err
 	}
 	s.UsedFor(c, k.target.Key, CreateSecret.name())
-	return &CompareOutput{subtle.ConstantTimeCompare(value.Bytes(), in.Value.Bytes()) == 1}, nil
+	equal := subtle.ConstantTimeCompare(value.Bytes(), in.Value.Bytes()) == 1
+	k.note("equal", strconv.FormatBool(equal))
+	return &CompareOutput{equal}, nil
 }
 
 // UpdateInput has what has happened to a secret elsewhere since it was imported.
