@@ -115,7 +115,7 @@ func parseImport(raw []byte, r reading) (all []imported, err error) {
 
 // importAll goes on after a secret that is refused for what it is, and stops at any other error.
 func importAll(ctx context.Context, c *awsclient.Client, keyring string, all []imported, out io.Writer) error {
-	made, there, refused := 0, 0, 0
+	var made, there, uncompared, refused int
 	same := map[string]*imported{}
 	for i := range all {
 		s := &all[i]
@@ -133,20 +133,25 @@ func importAll(ctx context.Context, c *awsclient.Client, keyring string, all []i
 			err = compare(ctx, c, keyring, s)
 			if err == nil {
 				same[s.SecretID] = s
-			} else if errors.Is(err, errNotCompared) { // or a repeat could never succeed
-				err = terminal.Say(out, "%s: %s.\n", s.SecretID, err.Error())
-			}
-			if err == nil {
 				there++
 				continue
 			}
 		case !awsclient.IsCode(err, "ValidationException"):
 			return fmt.Errorf("stopped at secret %d of %d; the import can be repeated: %w", i+1, len(all), err)
 		}
-		refused++
+		if errors.Is(err, errNotCompared) { // no failure, or a repeat could never succeed
+			uncompared++
+		} else {
+			refused++
+		}
 		_ = terminal.Say(out, "%s: %s\n", s.SecretID, err.Error()) // the summary reports a failing output
 	}
-	if err := terminal.Say(out, "%d imported, %d there already.\n", made, there); err != nil {
+	summary := fmt.Sprintf("%d imported, %d there already", made, there)
+	if uncompared > 0 {
+		summary += fmt.Sprintf(", %d NOT COMPARED and left as they are here, also in name and state. "+
+			"Keep their source until the client has read them", uncompared)
+	}
+	if err := terminal.Say(out, "%s.\n", summary); err != nil {
 		return err
 	}
 	if err := catchUp(ctx, c, keyring, same, out); err != nil || refused == 0 {

@@ -14,10 +14,10 @@ import (
 	"github.com/trentkms/trent/internal/service/secrets"
 )
 
-var errNotCompared = errors.New("the ID is taken; values not compared")
+var errNotCompared = errors.New("the ID is taken; values not compared, since you may not read this one")
 
 // compare fails unless the keyring has the secret with the same value. The node compares keys.
-// Other values have to be read, and the error is errNotCompared if the caller may not.
+// Other values have to be read; if the caller may not, the error is that of compareMetadata.
 func compare(ctx context.Context, c *awsclient.Client, keyring string, s *imported) error {
 	var got struct {
 		Equal bool
@@ -31,13 +31,27 @@ func compare(ctx context.Context, c *awsclient.Client, keyring string, s *import
 	}
 	switch {
 	case awsclient.IsCode(err, "AccessDeniedException"):
-		return fmt.Errorf("%w, since you may not read this one", errNotCompared)
+		return compareMetadata(ctx, c, keyring, s)
 	case err != nil:
 		return fmt.Errorf("the ID is taken, and the values could not be compared: %w", err)
 	case !got.Equal:
 		return errors.New("the ID is taken by a secret with another value")
 	}
 	return nil
+}
+
+// compareMetadata returns errNotCompared for a secret that can be the one in the file. Many servers
+// count their IDs from 1, so an ID alone says little.
+func compareMetadata(ctx context.Context, c *awsclient.Client, keyring string, s *imported) error {
+	var got struct{ Secret metadata }
+	if err := c.KMS(ctx, "DescribeSecret", members{"KeyId": keyring, "SecretId": s.SecretID}, &got); err != nil {
+		return fmt.Errorf("the ID is taken, and the secrets could not be compared: %w", err)
+	}
+	otherDate := s.CreationDate != 0 && int64(s.CreationDate) != int64(got.Secret.CreationDate)
+	if otherDate || got.Secret.Type != cmp.Or(s.Type, secrets.TypeSymmetricKey) {
+		return errors.New("the ID is taken by a secret of another type or creation date")
+	}
+	return errNotCompared
 }
 
 // catchUp brings over what has happened at the source to secrets that were imported before, and
@@ -65,7 +79,7 @@ func catchUp(ctx context.Context, c *awsclient.Client, keyring string, file map[
 		if file[have.SecretID] == nil {
 			for _, name := range have.Names {
 				if holder[name] != "" {
-					_ = terminal.Say(out, "The name %q of %s also belongs to %s, which is not from this file.\n", name, holder[name], have.SecretID)
+					_ = terminal.Say(out, "The name %q of %s also belongs to %s, which is not known to be from this file.\n", name, holder[name], have.SecretID)
 				}
 			}
 			continue

@@ -57,7 +57,7 @@ func TestCommands(t *testing.T) {
 	run(`error: .*unknown field "Name"`, "import", file(`[{"SecretId":"4","Value":"dHdv","Name":"n"}]`))
 	withheld := file(`[{"SecretId":"5","Value":"b25l","Attributes":[{"Name":"Sensitive","Type":"Boolean","Value":"true"}]}]`)
 	run("^1 imported", "import", withheld)
-	run("^5: .*not compared.*0 imported, 1 there already", "import", withheld)
+	run("^5: .*not compared.*0 imported, 0 there already, 1 NOT COMPARED", "import", withheld)
 	run("error: AccessDeniedException.*sensitive", "get", "5")
 	run("^Guarded", "guard")
 	run("^b25l\n$", "get", "1")

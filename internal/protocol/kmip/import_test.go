@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/internal/client/kmipenrol"
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
@@ -50,12 +51,25 @@ func TestImportAgain(t *testing.T) {
 	old.want("ReKey UID=$2", "ok UID=$4")
 	move(`^1 imported.*"k" .*` + old.ids[2])
 
-	other := fmt.Sprintf(`[{"SecretId":%q,"Value":%q,"State":"Compromised"}]`, old.ids[2], base64.StdEncoding.EncodeToString(make([]byte, 32)))
+	other := fmt.Sprintf(`[{"SecretId":%q,"Value":%q,"State":"Compromised"}]`, old.ids[2], base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{0xff}, 32)))
 	l.trent("another value.*error: 1 secret not imported", other, "secret", "import", c.Keyring, "-")
 	moved.want("GetAttributes UID=$3 AttributeName='State", "ok UID=$3 @State=e2")
-	password := `[{"SecretId":"pw","Type":"SecretData","Value":"cGFzc3dvcmQ="}]`
+	password := `[{"SecretId":"pw","Type":"SecretData","CreationDate":1700000000,"Value":"cGFzc3dvcmQ="}]`
 	l.trent("^1 imported", password, "secret", "import", c.Keyring, "-")
-	l.trent("^pw: .*not compared.*0 imported, 1 there", password, "secret", "import", c.Keyring, "-")
+	l.trent("^pw: .*not compared.*0 imported, 0 there already, 1 NOT COMPARED", password, "secret", "import", c.Keyring, "-")
+	for was, is := range map[string]string{"1700000000": "1700000001", "SecretData": "SymmetricKey"} {
+		l.trent("^pw: .*another type or creation date.*error: 1 secret not imported", strings.Replace(password, was, is, 1),
+			"secret", "import", c.Keyring, "-")
+	}
+
+	var records string
+	filter := audit.Filter{EventName: "CompareSecretValue"}
+	for _, e := range testutil.Must(audit.Search(t.Context(), l.node.Config().Audit.Dir, filter))(t).Entries {
+		records += string(e.Line) + "\n"
+	}
+	if !strings.Contains(records, `"equal":"true"`) || !strings.Contains(records, `"equal":"false"`) {
+		t.Errorf("the records of CompareSecretValue are\n%swant both answers among them", records)
+	}
 }
 
 func TestImportOfHexadecimal(t *testing.T) {
