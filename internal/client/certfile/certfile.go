@@ -15,10 +15,12 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/smallstep/pkcs7"
 	"software.sslmate.com/src/go-pkcs12"
@@ -36,18 +38,53 @@ type File struct {
 	badCertificate, badKey error
 }
 
-// Read reads a file. password is for PKCS#12.
+const (
+	maxSize = 2 << 20 // a system's whole list of CAs has a tenth of it
+	maxTime = time.Minute
+)
+
+// Read reads a file. password is for PKCS#12. Read is for commands: after an error it may go on
+// computing until the process ends.
 func Read(path, password string) (*File, error) {
-	raw, err := os.ReadFile(filepath.Clean(path))
-	defer clear(raw)
+	file, err := os.Open(filepath.Clean(path))
 	if err != nil {
 		return nil, err
 	}
-	f, err := Parse(raw, password)
+	defer func() { _ = file.Close() }()
+	raw, err := io.ReadAll(io.LimitReader(file, maxSize+1))
+	if err == nil && len(raw) > maxSize {
+		err = fmt.Errorf("%s is larger than %d MiB: it is no certificate, key or request", path, maxSize>>20)
+	}
+	if err != nil {
+		clear(raw)
+		return nil, err
+	}
+	f, err := inTime(func() (*File, error) {
+		defer clear(raw)
+		return Parse(raw, password)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return f, nil
+}
+
+// inTime gives up on parse after maxTime. A file in PKCS#12 says itself how often its password is
+// hashed, partly in encrypted fields, and go-pkcs12 has no limit.
+func inTime(parse func() (*File, error)) (*File, error) {
+	var f *File
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		f, err = parse()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return f, err
+	case <-time.After(maxTime):
+		return nil, errors.New("reading it takes too long: give it in PEM")
+	}
 }
 
 var (
@@ -61,14 +98,15 @@ var (
 // Parse reads the bytes of a file. What it does not recognize, it leaves out.
 func Parse(raw []byte, password string) (*File, error) {
 	f := &File{}
-	if known, err := f.add(bytes.Clone(raw), password); known {
+	own := bytes.Clone(raw)
+	if known, err := f.add(own, password); known {
 		return f, err
 	}
-	text, err := textfile.Decode(raw)
+	defer clear(own)
+	text, err := textfile.Decode(own)
 	if err != nil { // UTF-16 without its mark, or Latin-1 beside the blocks
-		text = bytes.ReplaceAll(raw, []byte{0}, nil)
+		text = bytes.ReplaceAll(own, []byte{0}, nil)
 	}
-	text = bytes.Clone(text)
 	defer clear(text)
 	blocks := armour.FindAllSubmatch(text, -1)
 	if blocks == nil {

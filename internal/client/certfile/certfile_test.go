@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/smallstep/pkcs7"
 	"software.sslmate.com/src/go-pkcs12"
@@ -119,6 +120,7 @@ func TestReadPair(t *testing.T) {
 		"locked key":          {leaf, locked, "", "has a password"},
 		"another key":         {leaf, string(s.otherKey), "", "not the certificate's key"},
 		"no key in the file":  {leaf, leaf, "", "no private key"},
+		"too large":           {leaf + strings.Repeat(" ", maxSize), "", "", "larger than"},
 		"request":             {string(s.request), "", "", "--request"},
 		"damaged, and issuer": {armoured("CERTIFICATE", s.leaf.Raw[:99]) + ca, "", "", "damaged"},
 	} {
@@ -136,6 +138,18 @@ func TestReadPair(t *testing.T) {
 			t.Errorf("ReadPair(%s) gives %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+func TestEndlessFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, err := inTime(func() (*File, error) {
+			<-t.Context().Done()
+			return &File{}, nil
+		})
+		if err == nil {
+			t.Error("inTime of a parser that never ends = nil, want an error")
+		}
+	})
 }
 
 // fuzz: no file makes a parser panic, and a certificate that is found is one.
