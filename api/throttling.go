@@ -131,6 +131,9 @@ func (k *kmsCall) count(ctx context.Context, r *pipeline.Request, key throttle.K
 
 // throttle refuses a request for a quota. Of an account's refusals of an operation, one a second is recorded.
 func (s *Server) throttle(r *pipeline.Request, text string) error {
+	if r.OutlivesQuota {
+		return fault.New(fault.ThrottlingException, "%s", text)
+	}
 	told, left := s.throttled.Tell(r.Start, throttle.Key{Scope: r.Call.Caller.Account, Quota: r.Label})
 	if !told {
 		r.OmitRecord()

@@ -65,14 +65,17 @@ const (
 	always
 )
 
-// visibility says when Get Attributes without names has an attribute. PyKMIP's client fails on a
-// whole answer for one attribute that it cannot read, so an answer that it could read must stay so.
+// visibility says when Get Attributes without names, and Get Attribute List, have an attribute.
+// PyKMIP's client fails on a whole answer for one attribute that it cannot read, so an answer that
+// it could read must stay so, also one to a request for all that the list names.
 type visibility uint8
 
+// PyKMIP reads only the first.
 const (
-	plain    visibility = iota // PyKMIP reads it
-	unusual                    // PyKMIP does not, and its users do not set it: always shown
-	heldBack                   // PyKMIP does not: shown only beside an unusual one
+	plain    visibility = iota
+	heldBack            // listed beside a later kind, and shown beside an unusual one
+	listed              // always listed, and shown beside an unusual one
+	unusual             // always listed and shown: PyKMIP's users do not set it
 )
 
 // rule is what the specification says of an attribute.
@@ -92,7 +95,7 @@ var rules = map[string]rule{
 	attrLastChange:   {of: ttlv.DateTime},
 	attrCompromise:   {of: ttlv.DateTime},
 	attrOccurrence:   {of: ttlv.DateTime},
-	attrRevocation:   {of: ttlv.Structure, shown: heldBack},
+	attrRevocation:   {of: ttlv.Structure, shown: listed},
 	attrAlgorithm:    {of: ttlv.Enumeration, set: atCreation},
 	attrLength:       {of: ttlv.Integer, set: atCreation},
 	attrUsage:        {of: ttlv.Integer, set: atCreation},
@@ -100,13 +103,13 @@ var rules = map[string]rule{
 	attrExtractable:  {of: ttlv.Boolean, set: atCreation, since: 4, shown: unusual},
 	attrName:         {of: ttlv.Structure, set: always, many: true},
 	attrParameters:   {of: ttlv.Structure, set: always, many: true},
-	attrLink:         {of: ttlv.Structure, set: always, many: true, shown: heldBack},
+	attrLink:         {of: ttlv.Structure, set: always, many: true, shown: listed},
 	attrActivation:   {of: ttlv.DateTime, set: always},
 	attrDeactivation: {of: ttlv.DateTime, set: always},
 	attrProcessStart: {of: ttlv.DateTime, set: always},
 	attrProtectStop:  {of: ttlv.DateTime, set: always},
 	attrOriginalDate: {of: ttlv.DateTime, set: atCreation, since: 2, shown: unusual},
-	attrGenerator:    {of: ttlv.Structure, set: atCreation, since: 3, shown: heldBack},
+	attrGenerator:    {of: ttlv.Structure, set: atCreation, since: 3, shown: listed},
 
 	attrDigest:           {of: ttlv.Structure},
 	attrLease:            {of: ttlv.Interval},
@@ -127,7 +130,7 @@ var rules = map[string]rule{
 	"Application Specific Information": {of: ttlv.Structure, set: always, many: true},
 	"Contact Information":              {of: ttlv.Text, set: always},
 	"Alternative Name":                 {of: ttlv.Structure, set: always, many: true, since: 2, shown: unusual},
-	"Key Value Location":               {of: ttlv.Structure, set: always, many: true, since: 2, shown: heldBack},
+	"Key Value Location":               {of: ttlv.Structure, set: always, many: true, since: 2, shown: listed},
 	"Description":                      {of: ttlv.Text, set: always, since: 4, shown: unusual},
 	"Comment":                          {of: ttlv.Text, set: always, since: 4, shown: unusual},
 }

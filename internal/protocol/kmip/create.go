@@ -72,18 +72,22 @@ func (c *call) creation(o *object, value []byte) secrets.Change {
 // rngUnspecified is the RNG Algorithm of an HSM, which does not say what it uses.
 const rngUnspecified = 1
 
-// markGenerated sets the attributes of a key that the server makes, as far as there is room.
+// ownGenerator is the Random Number Generator of the keys that the server makes.
+var ownGenerator = structure(attrGenerator, number(tagRNGAlgorithm, rngUnspecified))
+
+// markGenerated sets the attributes of a key that the server makes, if there is room for both.
 func (c *call) markGenerated(o *object) {
 	o.drop(attrGenerator)
-	for _, a := range []attribute{c.now(attrOriginalDate), structure(attrGenerator, number(tagRNGAlgorithm, rngUnspecified))} {
-		attributes := append(o.row().Attributes, a)
-		size := 0
-		for _, counted := range attributes {
-			size += len(counted.Name) + len(counted.Value)
-		}
-		if !o.get(a.Name).Present() && len(attributes) <= fsm.MaxSecretAttributes && size <= fsm.MaxSecretAttributeBytes {
-			o.set(a)
-		}
+	marks := []attribute{c.now(attrOriginalDate), ownGenerator}
+	if o.get(attrOriginalDate).Present() {
+		marks = marks[1:]
+	}
+	attributes, size := append(o.row().Attributes, marks...), 0
+	for _, a := range attributes {
+		size += len(a.Name) + len(a.Value)
+	}
+	if len(attributes) <= fsm.MaxSecretAttributes && size <= fsm.MaxSecretAttributeBytes {
+		o.own = append(o.own, marks...)
 	}
 }
 

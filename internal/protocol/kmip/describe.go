@@ -59,36 +59,46 @@ func (c *call) visibility(a attribute) visibility {
 		return unusual
 	case a.Name == attrDigest && c.minor == 0: // PyKMIP insists on the Key Format Type of 1.1
 		return heldBack
-	case a == boolean(attrExtractable, true),
-		a.Name == attrOriginalDate && a.Value == strconv.FormatInt(c.object.CreatedAt/1000, 10):
+	case a.Name == attrExtractable && !slices.Contains(c.object.own, a), a == ownGenerator:
 		return heldBack // what the server says by itself
+	case a.Name == attrOriginalDate && slices.Contains(c.object.own, ownGenerator) &&
+		a.Value == strconv.FormatInt(c.object.CreatedAt/1000, 10):
+		return heldBack // likewise
 	}
 	return r.shown
 }
 
+// unasked returns what an answer has if no attribute is named: the plain ones, or else all, if
+// there is one of at least some visibility, on which PyKMIP will fail anyway.
+func (c *call) unasked(least visibility) []attribute {
+	shown := c.shown()
+	if slices.ContainsFunc(shown, func(a attribute) bool { return c.visibility(a) >= least }) {
+		return shown
+	}
+	return slices.DeleteFunc(shown, func(a attribute) bool { return c.visibility(a) != plain })
+}
+
 func (c *call) getAttributes(ctx context.Context) error {
 	c.out.Add(ttlv.String(tagID, c.id))
-	return c.writeAttributes(ctx, &c.out, c.in)
+	c.writeAttributes(ctx, &c.out, c.in)
+	return nil
 }
 
 // writeAttributes writes the attributes that a structure names, or all if it names none.
-func (c *call) writeAttributes(ctx context.Context, w *ttlv.Writer, names ttlv.Item) error {
+func (c *call) writeAttributes(ctx context.Context, w *ttlv.Writer, names ttlv.Item) {
 	asked, seen := map[string]bool{}, map[string]int64{}
 	for name := range names.All(tagAttributeName) {
 		asked[name.Text()] = true
 	}
-	shown := c.shown()
-	holdBack := !slices.ContainsFunc(shown, func(a attribute) bool { return c.visibility(a) == unusual })
-	for _, a := range shown {
-		if !asked[a.Name] && (len(asked) > 0 || holdBack && c.visibility(a) == heldBack) {
-			continue
-		}
+	var chosen []attribute
+	if len(asked) == 0 {
+		chosen = c.unasked(unusual)
+	} else {
+		chosen = slices.DeleteFunc(c.shown(), func(a attribute) bool { return !asked[a.Name] })
+	}
+	for _, a := range chosen {
 		if a.Name == attrDigest {
-			digest, err := c.digest(ctx)
-			if err != nil {
-				return err
-			}
-			w.Add(digest)
+			w.Add(c.digest(ctx))
 			continue
 		}
 		var index ttlv.Item
@@ -98,13 +108,12 @@ func (c *call) writeAttributes(ctx context.Context, w *ttlv.Writer, names ttlv.I
 		seen[a.Name]++
 		w.Add(attributeItem(a, index))
 	}
-	return nil
 }
 
 func (c *call) getAttributeList(context.Context) error {
 	c.out.Add(ttlv.String(tagID, c.id))
 	seen := map[string]bool{}
-	for _, a := range c.shown() {
+	for _, a := range c.unasked(listed) {
 		if !seen[a.Name] {
 			seen[a.Name] = true
 			c.out.Add(ttlv.String(tagAttributeName, a.Name))
@@ -136,18 +145,31 @@ func (c *call) authorizeDigest(r *pipeline.Request) error {
 	return c.authorize(r, secrets.GetSecretValue, c.id)
 }
 
+// chargeDigest counts a Digest against the quota. A spent quota costs the caller only the Digest.
+func (c *call) chargeDigest(ctx context.Context, r *pipeline.Request) {
+	r.OutlivesQuota = true
+	if err := c.cfg.Charge(ctx, r); err != nil {
+		c.forgoDigest(err)
+	}
+}
+
+// forgoDigest records why there is no Digest. The other attributes need no HSM and no quota.
+func (c *call) forgoDigest(cause error) {
+	_, outcome := translate(cause)
+	c.mayGet = false
+	c.request.Note("digestLeftOut", outcome.AuditCode)
+}
+
 // digest returns the attribute, absent unless the caller could get the value now: a password can be
 // guessed from its hash. For the same reason it is computed each time, and stored nowhere.
-func (c *call) digest(ctx context.Context) (ttlv.Item, error) {
+func (c *call) digest(ctx context.Context) ttlv.Item {
 	if !c.mayGet {
-		return ttlv.Item{}, nil
+		return ttlv.Item{}
 	}
 	value, _, err := c.keyring.Value(ctx, c.object.found, 0)
 	if err != nil {
-		if why, _ := translate(err); why == permissionDenied || why == itemNotFound {
-			return ttlv.Item{}, nil
-		}
-		return ttlv.Item{}, err
+		c.forgoDigest(err)
+		return ttlv.Item{}
 	}
 	defer value.Wipe()
 	format, hashed := c.object.usualFormat(), value.Bytes()
@@ -161,5 +183,5 @@ func (c *call) digest(ctx context.Context) (ttlv.Item, error) {
 		members = append(members, number(tagKeyFormatType, format))
 	}
 	c.request.Note("digest", "SHA-256")
-	return attributeItem(structure(attrDigest, members...), ttlv.Item{}), nil
+	return attributeItem(structure(attrDigest, members...), ttlv.Item{})
 }

@@ -7,14 +7,17 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/trentkms/trent/api/audit"
 	"github.com/trentkms/trent/cmd/trent/config"
 	"github.com/trentkms/trent/fsm"
+	"github.com/trentkms/trent/hsm/hsmtest"
 	"github.com/trentkms/trent/hsm/kwp"
 	"github.com/trentkms/trent/internal/client/kmipenrol"
 	"github.com/trentkms/trent/internal/server/node"
@@ -117,6 +120,70 @@ func TestDigest(t *testing.T) {
 	s.wantDigest(s.material(s.ids[0]), 1)
 }
 
+// TestWithoutDigest: attributes need neither the HSM nor a quota, and each answer is recorded.
+func TestWithoutDigest(t *testing.T) {
+	t.Parallel()
+	const quota = 4 // in an hour
+	var module *hsmtest.Faulty
+	l := newLabWith(t, func(f *config.File, outside *node.Outside) {
+		module = hsmtest.NewFaulty(testutil.Must(node.OpenHSM(f, true, slog.New(slog.DiscardHandler)))(t))
+		outside.HSM = module
+	})
+	_, _, dir := l.enrol("nas")
+	s := l.connect(dir, 4)
+	s.want(createAES, created)
+	ask := func(when string, digest bool) {
+		t.Helper()
+		got := s.ask("GetAttributes UID=$1")
+		if !strings.Contains(got, "@State=e1") || strings.Contains(got, "@Digest") != digest {
+			t.Errorf("GetAttributes %s = %s, want the attributes, and a digest: %t", when, got, digest)
+		}
+	}
+	module.Inject(hsmtest.Fault{Method: "Key.DeriveKey"})
+	ask("without the HSM", false)
+	module.Heal()
+	rate := fsm.RequestRate{Name: "Cryptographic operations (symmetric) request rate", Count: quota, Interval: time.Hour.Microseconds()}
+	limits := fsm.AccountLimits{Account: l.node.Config().Account, Rates: []fsm.RequestRate{rate}}
+	l.must(l.node.Service().ProposeSetup(t.Context(), &fsm.PutAccountLimits{Limits: limits}))
+	for range quota {
+		s.want("GetAttributes UID=$1 AttributeName='State", "ok UID=$1 @State=e1") // it does not count
+		ask("within the quota", true)
+	}
+	s.want("Get UID=$1", "GeneralFailure")
+	for range 3 {
+		ask("beyond the quota", false)
+	}
+	for pattern, want := range map[string]int{
+		`"digest"`: quota, `"digestLeftOut"`: 4, `"digestLeftOut":"Throttling`: 3, "throttledCallsLeftOut|errorCode": 0,
+	} {
+		if n := l.records("GetAttributes", pattern); n != want {
+			t.Errorf("%d records of GetAttributes match %s, want %d", n, pattern, want)
+		}
+	}
+}
+
+// TestGivenAttributes: what a client has set is shown, also if the server would say the same.
+func TestGivenAttributes(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	c, _, dir := l.enrol("nas")
+	s := l.connect(dir, 4)
+	for id, given := range map[string]map[string]string{
+		"a": {"Name": "Extractable", "Type": "Boolean", "Value": "true"},
+		"b": {"Name": "Original Creation Date", "Type": "DateTime", "Value": "1000"},
+	} {
+		l.kms("CreateSecret", map[string]any{
+			"KeyId": c.Keyring, "SecretId": id, "NumberOfBytes": 16, "CreationDate": 1000, "Attributes": []any{given},
+		}, nil)
+		for _, operation := range []string{"GetAttributes", "GetAttributeList"} {
+			name := strings.ReplaceAll(given["Name"], " ", "+")
+			if got := s.ask(operation + " UID='" + id); !regexp.MustCompile(`[@']` + regexp.QuoteMeta(name)).MatchString(got) {
+				t.Errorf("%s = %s, want %s", operation, got, name)
+			}
+		}
+	}
+}
+
 // TestWrapping: the caller needs rights to both keys, and a withheld key stays withheld.
 func TestWrapping(t *testing.T) {
 	t.Parallel()
@@ -195,6 +262,12 @@ func TestTemplates(t *testing.T) {
 	s.want(fromTemplate, "GeneralFailure")
 	s.want("Get UID='broken", "GeneralFailure")
 	s.want("Destroy UID='broken | "+fromTemplate, "ok UID='broken | ok ObjectType=e2 UID=$4")
+
+	s.want("Register ObjectType=e6 Template{@x-a=z16384}", "InvalidField")
+	l.kms("CreateSecret", map[string]any{
+		"KeyId": c.Keyring, "Type": "Template", "Value": make([]byte, 16<<10+8), "Names": []string{"t"}, "UniqueNames": false,
+	}, nil)
+	s.want(fromTemplate, "InvalidField")
 }
 
 // TestFullKey: the server's own attributes take no room from the client's.

@@ -175,8 +175,12 @@ func (c *call) authorize(r *pipeline.Request, action secrets.Action, id string) 
 
 // Throttle implements pipeline.Metered: what reads or stores a value counts like Decrypt.
 func (c *call) Throttle(ctx context.Context, r *pipeline.Request, stage pipeline.Stage) error {
-	if stage == pipeline.TargetQuotas && (c.op.effects.Has(effect.UsesKey) || c.mayGet) {
+	switch {
+	case stage != pipeline.TargetQuotas:
+	case c.op.effects.Has(effect.UsesKey):
 		return c.cfg.Charge(ctx, r)
+	case c.mayGet:
+		c.chargeDigest(ctx, r)
 	}
 	return nil
 }

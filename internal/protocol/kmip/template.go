@@ -9,8 +9,14 @@ import (
 	"github.com/trentkms/trent/internal/service/secrets"
 )
 
-// maxTemplates is how many templates one request can name.
-const maxTemplates = 4
+const (
+	// maxTemplates is how many templates one request can name.
+	maxTemplates = 4
+	// maxTemplateSize, in bytes, bounds the memory that a short request can take without reserving it.
+	maxTemplateSize = 16 << 10
+)
+
+var errLargeTemplate = fail(invalidField, "A template has at most %d bytes.", maxTemplateSize)
 
 // authorizeTemplates finds the templates that a request names, the newest of each name. Their
 // attributes will show in the new object, so the caller must be allowed to locate and to get them.
@@ -108,6 +114,9 @@ func (c *call) withTemplates(ctx context.Context, given ttlv.Item) (ttlv.Item, e
 			return given, err
 		}
 		defer value.Wipe() // merged points into it
+		if value.Len() > maxTemplateSize {
+			return given, errLargeTemplate
+		}
 		template, err := templateOf(value.Bytes())
 		if err != nil {
 			return given, err
@@ -121,6 +130,9 @@ func (c *call) withTemplates(ctx context.Context, given ttlv.Item) (ttlv.Item, e
 // nameTemplate checks the attributes in a new template, and takes its names from among them:
 // that is where versions 1.0 and 1.1 have them.
 func (o *object) nameTemplate(value []byte) error {
+	if len(value) > maxTemplateSize {
+		return errLargeTemplate
+	}
 	inside := newObject("", templateObject)
 	if err := inside.take(ttlv.Item{Type: ttlv.Structure, Value: value}); err != nil {
 		return err

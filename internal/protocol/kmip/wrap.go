@@ -3,11 +3,9 @@ package kmip
 import (
 	"cmp"
 	"context"
-	"crypto/aes"
 	"crypto/cipher"
-	"encoding/binary"
-	"slices"
 
+	"github.com/trentkms/trent/internal/base/keywrap"
 	"github.com/trentkms/trent/internal/protocol/kmip/ttlv"
 	"github.com/trentkms/trent/internal/service/secrets"
 )
@@ -21,9 +19,6 @@ const (
 
 	encodingNone, encodingTTLV = 1, 2
 )
-
-// semiblock is the unit of AES key wrap, in bytes.
-const semiblock = aes.BlockSize / 2
 
 // wrapping is a Key Wrapping Specification.
 type wrapping struct {
@@ -96,12 +91,9 @@ func (c *call) wrap(ctx context.Context, material ttlv.Item) (value, data ttlv.I
 		encoded.Struct(tagKeyValue, func() {
 			encoded.Add(material)
 			if c.wrapping.attributes {
-				err = c.writeAttributes(ctx, &encoded, c.wrapping.spec)
+				c.writeAttributes(ctx, &encoded, c.wrapping.spec)
 			}
 		})
-		if err != nil {
-			return value, data, err
-		}
 		plaintext = encoded.B
 	}
 	wrapped, err := wrapBytes(block, mode, plaintext)
@@ -118,41 +110,14 @@ func (c *call) wrap(ctx context.Context, material ttlv.Item) (value, data ttlv.I
 	return value, ttlv.Struct(tagKeyWrappingData, number(tagWrappingMethod, wrappingEncrypt), key, c.wrapping.encoding), nil
 }
 
-// wrapBytes is RFC 3394 or RFC 5649. The second is in hsm/kwp too, which no protocol may import.
 func wrapBytes(block cipher.Block, mode int64, plaintext []byte) ([]byte, error) {
-	n := len(plaintext)
-	initial := uint64(0xA6A6A6A6A6A6A6A6)
 	if mode == modeWrapPadded {
-		initial = 0xA65959A6<<32 | uint64(n)
-	} else if n < 2*semiblock || n%semiblock != 0 {
+		return keywrap.WrapPadded(block, plaintext), nil
+	}
+	wrapped, ok := keywrap.Wrap(block, plaintext)
+	if !ok {
 		return nil, fail(cryptographicFailure,
 			"NISTKeyWrap needs a multiple of 8 bytes, and at least 16. Use AESKeyWrapPadding or TTLV Encoding.")
 	}
-	out := make([]byte, semiblock+(n+semiblock-1)/semiblock*semiblock)
-	binary.BigEndian.PutUint64(out, initial)
-	copy(out[semiblock:], plaintext)
-	if len(out) == aes.BlockSize {
-		block.Encrypt(out, out)
-	} else {
-		wrapBlocks(block, out)
-	}
-	return out, nil
-}
-
-// wrapBlocks is section 2.2.1 of RFC 3394, in place: out has the initial value and the plaintext.
-func wrapBlocks(block cipher.Block, out []byte) {
-	var b [aes.BlockSize]byte
-	defer clear(b[:])
-	copy(b[:semiblock], out)
-	step := uint64(0)
-	for range 6 {
-		for r := range slices.Chunk(out[semiblock:], semiblock) {
-			step++
-			copy(b[semiblock:], r)
-			block.Encrypt(b[:], b[:])
-			copy(r, b[semiblock:])
-			binary.BigEndian.PutUint64(b[:], binary.BigEndian.Uint64(b[:])^step)
-		}
-	}
-	copy(out, b[:semiblock])
+	return wrapped, nil
 }

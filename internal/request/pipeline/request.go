@@ -41,6 +41,8 @@ type Request struct {
 	Outcome Outcome
 	// Streamed counts the bytes that Perform has sent by itself.
 	Streamed int
+	// OutlivesQuota says that a spent quota does not end the request, which so keeps its record.
+	OutlivesQuota bool
 
 	p          *Pipeline
 	protocol   Protocol

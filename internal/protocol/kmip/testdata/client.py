@@ -34,7 +34,8 @@ for minor in range(5):
         c.activate(uid)
         key = c.get(uid).value
         assert c.locate() == [uid], c.locate()
-        assert "Name" in c.get_attribute_list(uid)
+        names = c.get_attribute_list(uid)
+        assert "Name" in names and len(c.get_attributes(uid, names)[1]) == len(names), names
         if minor >= 2:
             sealed, iv = c.encrypt(b"text", uid, CBC)
             assert Cipher(algorithms.AES(key), modes.CBC(iv)).decryptor().update(sealed) == b"text" + b"\x0c" * 12
