@@ -160,6 +160,7 @@ func (r *Report) AddNodes(all *operator.AllFacts, asked *operator.Status) {
 	for _, n := range all.Nodes {
 		r.HSMs = append(r.HSMs, HSM{n.ID, n.HSM})
 		add(n.ID, "listener that expires first", n.CertificateUntil)
+		add(n.ID, "KMIP listeners (the region's)", n.KMIPCertificateUntil)
 		for _, name := range slices.Sorted(maps.Keys(n.Served)) {
 			add(n.ID, "served key store "+name, n.Served[name].CertificateUntil)
 		}

@@ -51,10 +51,15 @@ func (n *Node) facts(ctx context.Context) (*operator.Facts, error) {
 		if c.kept() != nil {
 			return
 		}
-		if until := c.expires().UTC(); f.CertificateUntil.IsZero() || until.Before(f.CertificateUntil) {
+		until := c.expires().UTC()
+		if f.CertificateUntil.IsZero() || until.Before(f.CertificateUntil) {
 			f.CertificateUntil, f.CertificateRenews = until, c.issue != nil
 		}
+		if c.issue == nil && !slices.ContainsFunc(f.CertificateFilesUntil, until.Equal) {
+			f.CertificateFilesUntil = append(f.CertificateFilesUntil, until)
+		}
 	})
+	slices.SortFunc(f.CertificateFilesUntil, time.Time.Compare)
 	return f, nil
 }
 

@@ -90,9 +90,14 @@ func comingToUsers(st *fsm.State) iter.Seq[coming] {
 // comingToNode yields the expiry of the certificates that a node knows, except those that renew by themselves.
 func comingToNode(f *operator.Facts) iter.Seq[coming] {
 	return func(yield func(coming) bool) {
-		if !f.CertificateUntil.IsZero() && !f.CertificateRenews &&
-			!yield(coming{detailType: comingCertificate, at: f.CertificateUntil.UnixMilli(), named: [2]string{"node-id", f.ID}}) {
-			return
+		files := f.CertificateFilesUntil
+		if files == nil && !f.CertificateUntil.IsZero() && !f.CertificateRenews { // a node of 0.3.0
+			files = []time.Time{f.CertificateUntil}
+		}
+		for _, until := range files {
+			if !yield(coming{detailType: comingCertificate, at: until.UnixMilli(), named: [2]string{"node-id", f.ID}}) {
+				return
+			}
 		}
 		if until := f.KMIPCertificateUntil; !until.IsZero() &&
 			!yield(coming{detailType: comingCertificate, at: until.UnixMilli(), named: [2]string{"protocol", "kmip"}}) {

@@ -116,6 +116,8 @@ type Facts struct {
 	// KMIPCertificateUntil is when the region's KMIP certificate expires, if the node shows it. The
 	// two members above leave it out.
 	KMIPCertificateUntil time.Time `json:"kmipCertificateUntil,omitzero"`
+	// CertificateFilesUntil is when the certificates in listeners' files expire, the first one first.
+	CertificateFilesUntil []time.Time `json:"certificateFilesUntil,omitempty"`
 	// Served and External count the requests of served key stores, by name, and of the proxies of custom key stores, by id.
 	Served   map[string]*StoreFacts `json:"served,omitempty"`
 	External map[string]*StoreFacts `json:"external,omitempty"`
