@@ -4,11 +4,15 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
+	"math/big"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,6 +66,51 @@ func (m *Members) PutKMIPCertificate(ctx context.Context, old *fsm.KMIPCertifica
 // signKMIPCertificate makes a certificate that no node takes for another node's: it is for servers
 // only, and has localhost among its names.
 func (m *Members) signKMIPCertificate(ctx context.Context, st *fsm.State, public *rsa.PublicKey, names []string) (*x509.Certificate, error) {
+	now := m.service.Now()
+	t := &x509.Certificate{
+		NotBefore: now.AddDate(0, 0, -1), NotAfter: now.AddDate(kmipYears, 0, 0), BasicConstraintsValid: true,
+		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
+	t.Subject.CommonName = "Trent"
+	if len(names) > 0 && len(names[0]) <= maxCommonName {
+		t.Subject.CommonName = names[0]
+	}
+	addNames(t, names)
+	t.DNSNames = append(t.DNSNames, "localhost")
+	return m.signForListeners(ctx, st, rand.Reader, t, public)
+}
+
+// ExtendKMIPCertificate returns the region's certificate with further names, for a node that joined
+// later. The same arguments give the same bytes, so a client can pin the result too.
+func (m *Members) ExtendKMIPCertificate(ctx context.Context, lasting *tls.Certificate, names []string) (*tls.Certificate, error) {
+	names = slices.Sorted(slices.Values(names))
+	t := *lasting.Leaf
+	t.DNSNames, t.IPAddresses = slices.Clone(t.DNSNames), slices.Clone(t.IPAddresses)
+	addNames(&t, names)
+	serial := sha256.Sum256(slices.Concat(t.Raw, []byte(strings.Join(names, " "))))
+	t.SerialNumber = new(big.Int).SetBytes(serial[:16])
+	// Without a source of randomness, ECDSA signs as in RFC 6979.
+	leaf, err := m.signForListeners(ctx, m.node.State(), nil, &t, t.PublicKey)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Certificate{Certificate: [][]byte{leaf.Raw, lasting.Certificate[1]}, PrivateKey: lasting.PrivateKey, Leaf: leaf}, nil
+}
+
+// addNames adds all names but localhost.
+func addNames(t *x509.Certificate, names []string) {
+	for _, name := range names {
+		if ip := net.ParseIP(name); ip != nil {
+			t.IPAddresses = append(t.IPAddresses, ip)
+		} else if name != "localhost" {
+			t.DNSNames = append(t.DNSNames, name)
+		}
+	}
+}
+
+// signForListeners has the listeners' CA sign a template, for no longer than the CA lasts.
+func (m *Members) signForListeners(ctx context.Context, st *fsm.State, random io.Reader, t *x509.Certificate, public any) (*x509.Certificate, error) {
 	a := st.ListenerAuthority()
 	parent, err := x509.ParseCertificate(a.Cert)
 	if err != nil {
@@ -76,28 +125,10 @@ func (m *Members) signKMIPCertificate(ctx context.Context, st *fsm.State, public
 	if err != nil {
 		return nil, err
 	}
-	now := m.service.Now()
-	t := &x509.Certificate{
-		NotBefore: now.AddDate(0, 0, -1), NotAfter: now.AddDate(kmipYears, 0, 0), BasicConstraintsValid: true,
-		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
 	if t.NotAfter.After(parent.NotAfter) {
 		t.NotAfter = parent.NotAfter
 	}
-	t.Subject.CommonName = "Trent"
-	if len(names) > 0 && len(names[0]) <= maxCommonName {
-		t.Subject.CommonName = names[0]
-	}
-	for _, name := range names {
-		if ip := net.ParseIP(name); ip != nil {
-			t.IPAddresses = append(t.IPAddresses, ip)
-		} else if name != "localhost" {
-			t.DNSNames = append(t.DNSNames, name)
-		}
-	}
-	t.DNSNames = append(t.DNSNames, "localhost")
-	der, err := x509.CreateCertificate(rand.Reader, t, parent, public, signer)
+	der, err := x509.CreateCertificate(random, t, parent, public, signer)
 	if err != nil {
 		return nil, fmt.Errorf("sign the KMIP certificate: %w", err)
 	}

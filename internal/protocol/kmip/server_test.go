@@ -144,6 +144,7 @@ func TestConnections(t *testing.T) {
 
 	cfg := l.tls(dir)
 	cfg.MaxVersion, cfg.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}
+	cfg.CurvePreferences = []tls.CurveID{tls.CurveP384} // ECDSA is served on P-256 only
 	if _, err := tls.Dial("tcp", l.kmip, cfg); err == nil {
 		t.Error("a handshake without a common cipher suite succeeds")
 	}
@@ -152,7 +153,7 @@ func TestConnections(t *testing.T) {
 	raw := testutil.Must(net.Dial("tcp", l.kmip))(t)
 	defer func() { _ = raw.Close() }()
 	testutil.Must(io.WriteString(raw, "\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c"+"\xc0\x00\x02\x07\xc0\x00\x02\x01\x04\xd2\x16\x40"))(t)
-	cfg.CipherSuites = nil
+	cfg.CipherSuites, cfg.CurvePreferences = nil, nil
 	(&session{lab: l, conn: tls.Client(raw, cfg)}).want("Locate", "ok")
 	page := testutil.Must(audit.Search(t.Context(), l.node.Config().Audit.Dir, audit.Filter{EventName: "Locate"}))(t)
 	if len(page.Entries) != 1 || !regexp.MustCompile(`"192.0.2.7".*TLSv1.2`).Match(page.Entries[0].Line) {

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -30,6 +29,8 @@ type certificate struct {
 	// there is none. issue returns that one then, which may lack some of the names in needs.
 	lasting func() []byte
 	needs   []string
+	// choice is set with lasting.
+	choice *kmipChoice
 
 	mu      sync.Mutex
 	loaded  *tls.Certificate
@@ -44,7 +45,11 @@ const certificateEvery = 10 * time.Second
 // get implements tls.Config.GetCertificate. If a renewed file cannot be read, the old certificate stays in use.
 func (c *certificate) get(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if c.issue != nil {
-		return c.issued(hello != nil)
+		usual, err := c.issued(hello != nil)
+		if err == nil && c.choice != nil && hello != nil && hello.Conn != nil {
+			return c.choice.choose(hello, usual), nil
+		}
+		return usual, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,8 +132,7 @@ func (c *certificate) missingNames() []string {
 	if c.kept() == nil {
 		return nil
 	}
-	leaf := c.leaf()
-	return slices.DeleteFunc(slices.Clone(c.needs), func(name string) bool { return leaf.VerifyHostname(name) == nil })
+	return namesMissingIn(c.leaf(), c.needs)
 }
 
 // renewalDue is true after a third of a certificate's life. It is also true of one that was issued

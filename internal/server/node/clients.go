@@ -100,9 +100,16 @@ func (n *Node) clientListener(protocol, reached string) (out enrolment.ListenerO
 	}
 	out.Address, out.CA = strings.TrimPrefix(s.Endpoint, "https://"), s.CA
 	n.certificates.each(func(listener string, c *certificate) {
-		if listener == first.Name {
-			out.ServerCertificate = encodePEM([][]byte{c.leaf().Raw})
+		if listener != first.Name {
+			return
 		}
+		leaf := c.leaf()
+		if c.choice != nil {
+			if extended := c.choice.extended.Load(); extended != nil {
+				leaf = extended.Leaf // it has all names under which clients can connect
+			}
+		}
+		out.ServerCertificate = encodePEM([][]byte{leaf.Raw})
 	})
 	return out
 }

@@ -42,8 +42,10 @@ const (
 func (n *Node) kmipCertificate(l *config.Listener) *certificate {
 	names := clientNames(n.cfg, l)
 	n.makeKMIPCertificate(names)
+	choice := &kmipChoice{members: n.members, names: names}
+	choice.own.issue = func(ctx context.Context) (*tls.Certificate, error) { return n.members.ListenerCertificate(ctx, names) }
 	return &certificate{
-		needs: configuredNames(n.cfg, l),
+		needs: configuredNames(n.cfg, l), choice: choice,
 		lasting: func() []byte {
 			if row := n.cluster.State().KMIPCertificate(); row != nil {
 				return row.Cert
@@ -52,9 +54,9 @@ func (n *Node) kmipCertificate(l *config.Listener) *certificate {
 		},
 		issue: func(ctx context.Context) (*tls.Certificate, error) {
 			if n.cluster.State().KMIPCertificate() != nil {
-				return n.members.KMIPCertificate(ctx)
+				return choice.load(ctx)
 			}
-			return n.members.ListenerCertificate(ctx, names)
+			return choice.own.issue(ctx)
 		},
 	}
 }
@@ -264,7 +266,7 @@ func (n *Node) temporaryKMIPCertificates() string {
 func (n *Node) missingKMIPNames() string {
 	var names []string
 	n.certificates.each(func(_ string, c *certificate) { names = append(names, c.missingNames()...) })
-	return listOf("Names of this node that the KMIP certificate lacks, so that clients refuse it under them", uniqueNames(names))
+	return listOf("Names of this node that the KMIP certificate lacks, so that clients are shown another one under them", uniqueNames(names))
 }
 
 func (n *Node) kmipKeyOnRemovedNodes() string {

@@ -12,8 +12,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -153,6 +155,10 @@ func TestKMIPCertificateOfSeveralNodes(t *testing.T) {
 		t.Error("a join has changed the certificate")
 	}
 	wantKMIPRisks(t, c, "after the join", "kmip_name_missing")
+	same([]string{"c.example"}, c)
+	if _, err := kmipChain(t, c, "c.example", tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256); err != nil {
+		t.Errorf("a handshake with only an ECDSA suite = %v, want it to work as with 0.3.0", err)
+	}
 	replace := func(at *nodetest.Served, body string) {
 		t.Helper()
 		if w := operatorCall(at.Node, http.MethodPost, "/v1/kmip-certificate", body); w.Code != http.StatusOK {
@@ -188,6 +194,37 @@ func TestKMIPCertificateOfSeveralNodes(t *testing.T) {
 	}
 }
 
+// TestKMIPCertificateAtNewAddress: a client that connects to an address which the region's
+// certificate lacks can verify and pin what it is shown. Clients of a load balancer notice nothing.
+func TestKMIPCertificateAtNewAddress(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Serve(t, withKMIP(nodetest.Config(t), "kmip.example"))
+	if w := operatorCall(s.Node, http.MethodPost, "/v1/kmip-certificate", `{"drop":["127.0.0.1"]}`); w.Code != http.StatusOK {
+		t.Fatalf("POST /v1/kmip-certificate = %d %s", w.Code, w.Body)
+	}
+	lasting := testutil.Must(kmipChain(t, s, "kmip.example"))(t)[0]
+	extended := testutil.Must(kmipChain(t, s, "127.0.0.1"))(t)[0]
+	if lasting.VerifyHostname("127.0.0.1") == nil {
+		t.Error("a client of a name that the region's certificate has is shown the extended one")
+	}
+
+	l := withKMIP(&config.File{}, "kmip.example").Listeners[0]
+	l.Name, l.Proxies = "again", []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
+	opened := testutil.Must(s.Node.OpenListener(&l))(t)
+	opened.Start()
+	defer func() { _ = opened.Close() }()
+	const proxied = "\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c" + "\xc0\x00\x02\x01\xc0\x00\x02\x02\x10\x00\x16\x40"
+	for header, want := range map[string]*x509.Certificate{"": extended, proxied: lasting} {
+		raw := testutil.Must(net.Dial("tcp", opened.Addr().String()))(t)
+		testutil.Must(raw.Write([]byte(header)))(t)
+		err := tls.Client(raw, &tls.Config{ServerName: "127.0.0.1", RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}).Handshake()
+		_ = raw.Close()
+		if shown, ok := errors.AsType[*tls.CertificateVerificationError](err); !ok || !shown.UnverifiedCertificates[0].Equal(want) {
+			t.Errorf("the handshake after the header %q = %v, want the certificate with the addresses %v", header, err, want.IPAddresses)
+		}
+	}
+}
+
 // TestKMIPCertificateFromFiles: with its own files a listener makes no certificate for the region.
 func TestKMIPCertificateFromFiles(t *testing.T) {
 	t.Parallel()
@@ -213,6 +250,27 @@ func TestKMIPCertificateFromFiles(t *testing.T) {
 	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); !ok || !slices.Equal(refused.UnverifiedCertificates[0].Raw, own) {
 		t.Errorf("the handshake = %v, want it to show the certificate of the file", err)
 	}
+
+	// A certificate that renews itself, and so always expires first, must not hide the file's.
+	api := config.Listener{Name: "issued", Serves: config.ServesAPI, Address: "127.0.0.1:0", Issued: true}
+	defer testutil.Must(s.Node.OpenListener(&api))(t).Close() //nolint:errcheck // it never served
+	if notices := noticesAt(t, s, time.Now().AddDate(1, 0, -179)); strings.Count(notices, "\n") != 1 || !strings.Contains(notices, `"node-id"`) {
+		t.Errorf("the notices are %q, want one about the node's file", notices)
+	}
+}
+
+// noticesAt returns the notices that are due at a time, 180 days ahead.
+func noticesAt(t *testing.T, s *nodetest.Served, at time.Time) string {
+	t.Helper()
+	var facts operator.AllFacts
+	if err := json.Unmarshal(operatorCall(s.Node, http.MethodGet, "/v1/nodes", "").Body.Bytes(), &facts); err != nil {
+		t.Fatal(err)
+	}
+	target := config.Events{Name: "t", File: filepath.Join(t.TempDir(), "events"), DaysBefore: []int{180}}
+	if err := s.Node.LookAhead(t.Context(), target, &facts, at); err != nil {
+		t.Fatal(err)
+	}
+	return string(testutil.Must(os.ReadFile(target.File))(t))
 }
 
 // putClient makes a user with a certificate.
@@ -238,15 +296,7 @@ func TestExpiryOfKMIPCertificates(t *testing.T) {
 			t.Errorf("%d days before its end the certificate's trouble is %q, want one: %t", days, got, want)
 		}
 	}
-	var facts operator.AllFacts
-	if err := json.Unmarshal(operatorCall(s.Node, http.MethodGet, "/v1/nodes", "").Body.Bytes(), &facts); err != nil {
-		t.Fatal(err)
-	}
-	target := config.Events{Name: "t", File: filepath.Join(t.TempDir(), "events"), DaysBefore: []int{180}}
-	if err := s.Node.LookAhead(t.Context(), target, &facts, leaf.NotAfter.AddDate(0, 0, -179)); err != nil {
-		t.Fatal(err)
-	}
-	if notices := string(testutil.Must(os.ReadFile(target.File))(t)); strings.Count(notices, "\n") != 1 || !strings.Contains(notices, `"protocol":"kmip"`) {
+	if notices := noticesAt(t, s, leaf.NotAfter.AddDate(0, 0, -179)); strings.Count(notices, "\n") != 1 || !strings.Contains(notices, `"protocol":"kmip"`) {
 		t.Errorf("the notices are %q, want one about KMIP", notices)
 	}
 
