@@ -93,6 +93,9 @@ func (s *Service) RunDue(ctx context.Context) error {
 		}
 	}
 	for k := range st.DueRotations(now.UnixMilli()) {
+		if len(k.Materials) >= fsm.MaxMaterials { // the key stays due, and must not fill every batch
+			continue
+		}
 		if !b.do(func() error { return s.rotateDue(ctx, st, k, now) }) {
 			return b.err
 		}

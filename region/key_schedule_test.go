@@ -389,3 +389,22 @@ func TestNothingIsDestroyedAfterAJump(t *testing.T) {
 		t.Error("expired material was not removed a day later")
 	}
 }
+
+// TestFullKeyIsNotRotated: such a key stays due for ever, so a proposal for it would be repeated in
+// every pass, and take the turn of another key.
+func TestFullKeyIsNotRotated(t *testing.T) {
+	l := newClockLab(t)
+	id := l.createKey().KeyID
+	for range fsm.MaxMaterials - 1 {
+		testutil.Must(perform(l, "RotateKeyOnDemand", (*Service).RotateKeyOnDemand, (&KeyInput{KeyID: id}).OfTransit()))(t)
+	}
+	enable := &EnableKeyRotationInput{KeyID: id, RotationPeriodInDays: shape.Some(int32(90))}
+	testutil.Must(perform(l, "EnableKeyRotation", (*Service).EnableKeyRotation, enable))(t)
+	l.pass(91 * day)
+	l.runDue()
+	before := l.node.State().Index()
+	l.runDue()
+	if n := l.node.State().Index() - before; n != 0 {
+		t.Errorf("RunDue has proposed %d commands for a key with all its materials, want none", n)
+	}
+}
