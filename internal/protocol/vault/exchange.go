@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -46,6 +47,7 @@ type exchange struct {
 	plan    plan
 	data    any // of the answer, nil for 204
 	beside  object
+	twice   bool     // the members of data, a collection that is not empty, also stand beside it
 	status  int      // of an answer with data, if it is not 200
 	secrets [][]byte // to be wiped
 	ignored []string // parameters, for a warning
@@ -72,7 +74,7 @@ type route struct {
 	missing string
 	// strict says that one bad item of a batch makes the status 400, verifies that each has "valid".
 	strict, verifies bool
-	// stores says that the request writes a secret: see notStored.
+	// stores says that the request may be meant to write a secret: see notStored.
 	stores bool
 }
 
@@ -115,7 +117,7 @@ func (x *exchange) discardBody() { _, _ = io.CopyN(io.Discard, x.http.Body, maxD
 // Decode implements pipeline.Protocol.
 func (x *exchange) Decode(_ context.Context, r *pipeline.Request) (_ pipeline.Operation, err error) {
 	if x.http != nil {
-		if x.route = routeOf(x.http); x.route.login {
+		if x.route.login {
 			err = x.decodeLogin()
 		} else if x.route.otherLogin {
 			err = errOtherLogin
@@ -309,6 +311,9 @@ func (x *exchange) Encode(r *pipeline.Request, buf []byte) []byte {
 		return appendJSON(buf, object{"errors": errorsOf(o)})
 	}
 	size := envelopeBytes + answer.Size(x.data) + answer.Size(x.ignored)
+	if x.twice {
+		size += answer.Size(x.data)
+	}
 	buf, fits := answer.Grow(r, buf, size) // append would not wipe what it outgrows
 	if !fits {
 		return buf
@@ -327,7 +332,12 @@ func (x *exchange) Encode(r *pipeline.Request, buf []byte) []byte {
 		warnings, _ := envelope["warnings"].([]string)
 		envelope["warnings"] = append(warnings, "Endpoint ignored these unrecognized parameters: ["+strings.Join(x.ignored, " ")+"]")
 	}
-	return append(appendJSON(buf, envelope), '\n')
+	buf = appendJSON(buf, envelope)
+	if x.twice {
+		buf[len(buf)-1] = ','
+		buf = append(buf, x.data.(json.RawMessage)[1:]...)
+	}
+	return append(buf, '\n')
 }
 
 // Send implements pipeline.Protocol.

@@ -265,6 +265,7 @@ func listMounts(x *exchange) (plan, error) {
 		if err := s.failure(); err != nil {
 			return nil, err
 		}
+		x.twice = true // older libraries read the list at the top
 		return mounts.close('}'), nil
 	}}, nil
 }

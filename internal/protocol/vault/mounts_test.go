@@ -71,7 +71,7 @@ func TestTransitMounts(t *testing.T) {
 	all.want(`GET transit/keys/k => 200`)
 	longest := strings.Repeat("m", 47) + "/keys/" + strings.Repeat("k", 200)
 	all.want(`PUT ` + longest + ` => 204`)
-	all.want(`PUT m` + longest + ` => 405`)
+	all.want(`PUT m` + longest + ` => 403 unsupported operation`)
 	all.want(`PUT a-/keys/k => 400 cannot be the name of a transit mount`)
 
 	ring := testutil.Must(l.KMS().DescribeKey(t.Context(), &kms.DescribeKeyInput{KeyId: new("alias/kv/secret")}))(t).KeyMetadata.KeyId

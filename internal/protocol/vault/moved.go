@@ -121,7 +121,7 @@ func (x *exchange) bind(k *fsm.Key, c *region.MovedCiphertext) shape.EncryptionC
 
 func checkOpening(k *fsm.Key, c *region.MovedCiphertext) error {
 	if region.MovedDerived(k) && len(c.Context) == 0 {
-		return invalid("missing 'context' for key derivation; the key was created as derived")
+		return errNoContext
 	}
 	return checkMoved("ciphertext", k, c.Version)
 }

@@ -26,7 +26,7 @@ func TestLongBody(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			conn := testutil.Must(new(net.Dialer).DialContext(t.Context(), "tcp", l.Addresses[1]))(t)
 			defer func() { _ = conn.Close() }()
-			testutil.Must(io.WriteString(conn, "POST /v1/secret/data/a HTTP/1.1\r\nHost: localhost\r\n"+rest))(t)
+			testutil.Must(io.WriteString(conn, "POST /v1/transit/encrypt/a HTTP/1.1\r\nHost: localhost\r\n"+rest))(t)
 			resp := testutil.Must(http.ReadResponse(bufio.NewReader(conn), nil))(t)
 			defer func() { _ = resp.Body.Close() }()
 			answer := string(testutil.Must(io.ReadAll(resp.Body))(t))

@@ -53,9 +53,13 @@ func routeOf(r *http.Request) route {
 		kind, name, _ := strings.Cut(rest, "/")
 		found = kvRoutes[verb+" "+kind]
 		found.mount, found.name = mount, name
+		if found.prepare == nil { // it may be meant for KV's version 1, or a mount with a slash
+			found.stores = verb == "write" && rest != "config"
+		}
 	}
 	if found.prepare == nil {
-		return route{event: "Unsupported", prepare: unsupported, otherLogin: otherLogins.MatchString(r.URL.Path)}
+		otherLogin := otherLogins.MatchString(r.URL.Path)
+		return route{event: "Unsupported", prepare: unsupported, otherLogin: otherLogin, stores: found.stores}
 	}
 	return found
 }

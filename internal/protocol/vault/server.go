@@ -40,7 +40,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	s.API.Pipeline().Serve(r.Context(), s.Endpoint.Client(r), &exchange{srv: s, w: w, http: r})
+	s.API.Pipeline().Serve(r.Context(), s.Endpoint.Client(r), &exchange{srv: s, w: w, http: r, route: routeOf(r)})
 }
 
 // health needs no token. A node that is not ready calls itself sealed, which makes clients try another.

@@ -113,9 +113,11 @@ func rotationPeriod(k *fsm.Key) any {
 	return int64(0)
 }
 
+var errNoContext = invalid("missing 'context' for key derivation; the key was created as derived")
+
 func needContext(k *fsm.Key, u use) error {
 	if u.lacksContext && tagged(k, derivedSetting) {
-		return invalid("missing 'context' for key derivation; the key was created as derived")
+		return errNoContext
 	}
 	return nil
 }

@@ -110,6 +110,26 @@ func TestEncryptingMakesDerivedKeys(t *testing.T) {
 	}
 }
 
+// TestDerivedLater: 0.3.0 has not marked the keys that encrypting made, and the tag may come later.
+func TestDerivedLater(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	bound, unbound := l.admin(), l.admin()
+	unbound.want(`PUT transit/encrypt/k {"plaintext":"YQ=="} => 200`)
+	bound.want(`PUT transit/encrypt/k {"plaintext":"YQ==","context":"YQ=="} => 200`)
+	bound.want(`PUT transit/decrypt/k {"ciphertext":"$ciphertext"} => 400 authentication failed`)
+
+	id := l.Node.Cluster().State().Alias(l.File.Account, "alias/k").KeyID
+	derived := []types.Tag{{TagKey: new("vault:derived"), TagValue: new("true")}}
+	testutil.Must(l.KMS().TagResource(t.Context(), &kms.TagResourceInput{KeyId: &id, Tags: derived}))(t)
+	for _, path := range []string{"PUT transit/decrypt/k", "PUT transit/rewrap/k"} {
+		unbound.want(path + ` {"ciphertext":"$ciphertext"} => 200`)
+		bound.want(path + ` {"ciphertext":"$ciphertext"} => 400 missing 'context'`)
+		bound.want(path + ` {"ciphertext":"$ciphertext","context":"Yg=="} => 400 authentication failed`)
+		bound.want(path + ` {"ciphertext":"$ciphertext","context":"YQ=="} => 200`)
+	}
+}
+
 // TestSettingsThroughKMS has a key as 0.3.0 made them, and changes its settings by KMS.
 func TestSettingsThroughKMS(t *testing.T) {
 	t.Parallel()

@@ -207,7 +207,7 @@ func (x *exchange) verification(operation string, in region.Input, k *fsm.Key, v
 	return p
 }
 
-// inconclusive is a verification in which only a match proves something.
+// inconclusive is a verification or decryption in which only a match proves something.
 type inconclusive struct {
 	pipeline.Operation
 	mismatch error
@@ -216,7 +216,8 @@ type inconclusive struct {
 // Perform implements pipeline.Operation.
 func (v inconclusive) Perform(ctx context.Context, r *pipeline.Request) (any, error) {
 	out, err := v.Operation.Perform(ctx, r)
-	if errors.Is(err, fault.KMSInvalidSignatureException) || errors.Is(err, fault.KMSInvalidMacException) {
+	if errors.Is(err, fault.KMSInvalidSignatureException) || errors.Is(err, fault.KMSInvalidMacException) ||
+		errors.Is(err, fault.InvalidCiphertextException) {
 		err = v.mismatch
 	}
 	return out, err

@@ -34,6 +34,10 @@ func TestNotStored(t *testing.T) {
 	c.want(`PUT none/data/a {"data":{}} => 403 there is no mount`)
 	c.want(`PUT secret/data/a {"data":{"a":"$long"}} => 403 `)
 	c.want(`PUT secret/data/a {"data":{},"options":{"cas":7}} => 400 did not match`)
+	c.want(`PUT secret/data/a {"data":{"a":"` + strings.Repeat("$long", 32) + `"}} => 403 body exceeds`)
+	c.want(`PUT secret/a {"a":"b"} => 403 KV version 2`)
+	c.want(`PUT team/secret/data/a {"data":{}} => 403 unsupported operation`)
+	c.want(`PUT secret/config {} => 405`)
 
 	ring := testutil.Must(l.KMS().DescribeKey(ctx, &kms.DescribeKeyInput{KeyId: new("alias/kv/secret")}))(t).KeyMetadata.KeyId
 	testutil.Must(l.KMS().DisableKey(ctx, &kms.DisableKeyInput{KeyId: ring}))(t)

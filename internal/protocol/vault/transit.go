@@ -183,8 +183,9 @@ func decrypt(x *exchange) (plan, error) {
 	if moved != nil {
 		return x.decryptMoved(alias, k, moved), nil
 	}
-	return x.kms("Decrypt", &region.DecryptInput{
-		KeyID: shape.Some(alias), CiphertextBlob: c.blob, EncryptionContext: x.binding().encryptionContext(c.body != nil),
+	b := x.binding()
+	p := x.kms("Decrypt", &region.DecryptInput{
+		KeyID: shape.Some(alias), CiphertextBlob: c.blob, EncryptionContext: b.encryptionContext(c.body != nil),
 		EncryptionAlgorithm: shape.EncryptionAlgorithmSymmetricDefault,
 	}, func(out any) (_ any, err error) {
 		plaintext := out.(*region.DecryptOutput).Plaintext.Bytes()
@@ -192,7 +193,17 @@ func decrypt(x *exchange) (plan, error) {
 			plaintext, err = openBody(plaintext, c.body)
 		}
 		return object{"plaintext": x.keep(plaintext)}, err
-	}), nil
+	})
+	return opening(p, k, b), nil
+}
+
+// opening blames a missing context if a ciphertext of a derived key does not open. The ciphertext
+// is tried first, since it may be older than the key's tag.
+func opening(p plan, k *fsm.Key, b binding) plan {
+	if err := needContext(k, use{lacksContext: len(b.context) == 0}); err != nil {
+		p.kms = inconclusive{p.kms, err}
+	}
+	return p
 }
 
 // rewrap moves only the blob to the latest version, so the node never has a long plaintext.
@@ -209,7 +220,8 @@ func rewrap(x *exchange) (plan, error) {
 	if moved != nil {
 		return x.rewrapMoved(alias, k, moved), nil
 	}
-	ec := x.binding().encryptionContext(c.body != nil)
+	b := x.binding()
+	ec := b.encryptionContext(c.body != nil)
 	p := x.kms("ReEncrypt", &region.ReEncryptInput{
 		CiphertextBlob: c.blob, SourceKeyID: shape.Some(alias), DestinationKeyID: alias,
 		SourceEncryptionContext: ec, SourceEncryptionAlgorithm: shape.EncryptionAlgorithmSymmetricDefault,
@@ -219,7 +231,7 @@ func rewrap(x *exchange) (plan, error) {
 		return object{"ciphertext": c.text(latest(k)), "key_version": latest(k)}, nil
 	})
 	p.check = x.checkVersion(k)
-	return p, nil
+	return opening(p, k, b), nil
 }
 
 func dataKey(x *exchange) (p plan, err error) {
