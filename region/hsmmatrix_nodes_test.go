@@ -58,6 +58,9 @@ func TestJoinAndRestoreBetweenKindsOfHSM(t *testing.T) {
 			if from == "embedded" {
 				err := second.Members.Remove(m.Ctx(), m.first.Id)
 				m.named(t, "Remove(the last embedded node)", fmt.Sprint(err), m.stranded(other))
+				m.admitAbsent(t)
+				err = second.Members.MayRemove(m.Ctx(), m.first.Id)
+				m.named(t, "MayRemove(the last embedded node that answers)", fmt.Sprint(err), m.stranded(other))
 				same = region.Embedded(t, false)
 			}
 			third := m.join(t, "n3", same)
@@ -73,6 +76,17 @@ func TestJoinAndRestoreBetweenKindsOfHSM(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// admitAbsent adds a member without a vote that never answers.
+func (m *migration) admitAbsent(t *testing.T) {
+	n := m.Prepare("absent", region.Embedded(t, true))
+	j := m.Joining(n, m.first)
+	j.AllowMixed = true
+	n.Wire.Close()
+	if _, err := membership.JoinRegion(m.Ctx(), j); err != nil {
+		t.Fatal(err)
 	}
 }
 

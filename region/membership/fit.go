@@ -52,13 +52,12 @@ func (m *Members) serveAbilities(context.Context, string, []byte) ([]byte, error
 	return json.Marshal(abilitiesOf(m.service.HSM()))
 }
 
-// askAbilities returns what the HSMs can do of the nodes that answer. all is false if one does not.
-func (m *Members) askAbilities(ctx context.Context) (of map[string]hsm.Capabilities, all bool) {
+// askAbilities returns what the HSMs can do of the nodes that answer.
+func (m *Members) askAbilities(ctx context.Context) map[string]hsm.Capabilities {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	of = map[string]hsm.Capabilities{}
-	members := m.node.Members(ctx)
-	for _, member := range members {
+	of := map[string]hsm.Capabilities{}
+	for _, member := range m.node.Members(ctx) {
 		if !member.Reachable {
 			continue
 		}
@@ -67,15 +66,17 @@ func (m *Members) askAbilities(ctx context.Context) (of map[string]hsm.Capabilit
 			of[member.ID] = a.capabilities()
 		}
 	}
-	return of, len(of) == len(members)
+	return of
 }
 
 // checkLastHolder refuses to remove the last node whose HSM has some of the region's keys, such as
-// keys made during a migration. A node that does not answer can always be removed.
+// keys made during a migration. A node that does not answer can always be removed, and does not
+// count as a holder: a standby node may be away for good.
 func (m *Members) checkLastHolder(ctx context.Context, st *fsm.State, id string) error {
-	of, all := m.askAbilities(ctx)
+	of := m.askAbilities(ctx)
 	leaving, ok := of[id]
-	if delete(of, id); !ok || !all || len(of) == 0 {
+	delete(of, id)
+	if !ok || len(of) == 0 {
 		return nil
 	}
 	keys, err := region.UnusableKeys(st, func(mat hsm.Material) (string, error) {
@@ -92,7 +93,8 @@ func (m *Members) checkLastHolder(ctx context.Context, st *fsm.State, id string)
 	if err != nil || len(keys) == 0 {
 		return err
 	}
-	return errkind.Conflict.New("node %s is the last one that can serve these keys:%s\nJoin a node whose HSM has them first. "+
+	return errkind.Conflict.New("of the nodes that answer, %s is the last one that can serve these keys:%s\n"+
+		"Start or join a node whose HSM has them first. "+
 		"To give them up, stop the node, keep its data directory, and remove it then", id, region.ListUnusable(keys, listedKeys))
 }
 
@@ -101,7 +103,7 @@ func (m *Members) refusingSHA1(ctx context.Context, st *fsm.State) (ids []string
 	if m.service.HSM().Capabilities().CanTransport(hsm.WrapOAEPSHA256) {
 		return nil
 	}
-	of, _ := m.askAbilities(ctx)
+	of := m.askAbilities(ctx)
 	for n := range st.Nodes() {
 		if caps, ok := of[n.ID]; ok && len(n.Transport) > 0 && hsm.WrapMechanism(n.Mechanism) != hsm.WrapOAEPSHA1 && !caps.CanTransport(hsm.WrapOAEPSHA1) {
 			ids = append(ids, n.ID)
