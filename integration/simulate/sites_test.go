@@ -307,6 +307,43 @@ func TestSwitchover(t *testing.T) {
 	})
 }
 
+// The second site dies when the first of its nodes has a vote. The voters go on, status calls no
+// site dispensable meanwhile, and the operator can turn back.
+func TestTargetSiteDiesInASwitchover(t *testing.T) {
+	t.Parallel()
+	withSites(t, func(t *testing.T, l *life, _ *rand.Rand) {
+		ctx := t.Context()
+		here, there := l.region.at(firstSite), l.region.at(secondSite)
+		wantSites := func(after, want string) {
+			t.Helper()
+			if got := fmt.Sprint(here[0].up().Members().CheckedSites(ctx)); got != want {
+				t.Errorf("CheckedSites after %s = %s, want %s", after, got, want)
+			}
+		}
+		time.Sleep(time.Minute)
+		var once sync.Once
+		cut := func(raft.Configuration) { once.Do(func() { l.linkSites(false) }) }
+		for _, m := range here {
+			m.onChange.Store(&cut)
+		}
+		wantRefusal(t, "the switchover", switchover(ctx, here[0], secondSite), "or switch back")
+		wantSites("the loss of the second site", "[{dc2 3 1 false false} {default 3 3 true false}]")
+		if err := switchover(ctx, here[1], firstSite); err != nil {
+			t.Errorf("switching back without the second site: %v", err)
+		}
+		wantSites("switching back", "[{dc2 3 0 true true} {default 3 3 false false}]")
+
+		l.linkSites(true)
+		l.settle()
+		if a := call(there[0].up(), l.region.root, "DescribeKey", object{"KeyId": l.keys[0].id}); a.status != http.StatusOK {
+			t.Errorf("DescribeKey at the second site after its return = %d %s, want 200", a.status, a.code)
+		}
+		here[1].kill()
+		here[2].kill()
+		wantSites("the loss of two voters", "[{dc2 3 0 true false} {default 3 3 false false}]")
+	})
+}
+
 func (m *machine) id() string { return m.up().Cluster().Identity().NodeID }
 
 // Voters at three sites need nothing more.

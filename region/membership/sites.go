@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -56,7 +57,8 @@ type Site struct {
 	Voters int `json:"voters"`
 	// Standby says that its nodes are to have no vote.
 	Standby bool `json:"standby,omitempty"`
-	// MayBeLost says that the other sites have a majority of the voters, all of them up.
+	// MayBeLost says that the other sites have a majority of the voters, all of them up, and
+	// that no switchover is about to change the voters.
 	MayBeLost bool `json:"mayBeLost"`
 }
 
@@ -86,13 +88,37 @@ func (m *Members) Sites(down []string) []Site {
 		}
 		sites[name] = site
 	}
+	_, _, losing := pendingVotes(st)
 	var all []Site
 	for _, name := range slices.Sorted(maps.Keys(sites)) {
 		site := sites[name]
-		site.MayBeLost = up-upAt[name] > voters/2
+		site.MayBeLost = len(losing) == 0 && up-upAt[name] > voters/2
 		all = append(all, site)
 	}
 	return all
+}
+
+// sitesTimeout bounds the wait of CheckedSites for a current state.
+const sitesTimeout = time.Second
+
+// CheckedSites is Sites after asking the voters. A node that cannot confirm its state says of no
+// site that it may be lost: the votes may have moved.
+func (m *Members) CheckedSites(ctx context.Context) []Site {
+	if sites := m.Sites(nil); len(sites) < 2 {
+		return sites
+	}
+	limit, cancel := context.WithTimeout(ctx, sitesTimeout)
+	defer cancel()
+	if _, err := m.node.View(limit); err != nil {
+		return m.Sites(m.Nodes())
+	}
+	var down []string
+	for _, member := range m.node.Members(ctx) {
+		if !member.Reachable {
+			down = append(down, member.ID)
+		}
+	}
+	return m.Sites(down)
 }
 
 // siteRoles says for each site whether it is a standby site, leaving one node out.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -57,20 +58,24 @@ func printSites(w io.Writer, s *operator.Status) error {
 		return cmp.Or(err, terminal.Say(w, "sites        unknown until all nodes run 0.4.0 or later and have reported theirs\n"))
 	}
 	heading := "sites"
+	switching := slices.ContainsFunc(s.Sites, func(site membership.Site) bool { return site.Standby && site.Voters > 0 })
 	for _, site := range s.Sites {
-		err = cmp.Or(err, terminal.Say(w, "%-12s %s: %s\n", heading, site.Name, describeSite(site)))
+		err = cmp.Or(err, terminal.Say(w, "%-12s %s: %s\n", heading, site.Name, describeSite(site, switching)))
 		heading = ""
 	}
 	return err
 }
 
-func describeSite(s membership.Site) string {
+func describeSite(s membership.Site, switching bool) string {
 	nodes := cli.Count(s.Voters, "voter")
 	switch others := s.Nodes - s.Voters; {
 	case s.Standby && s.Voters == 0:
 		nodes = cli.Count(others, "standby node")
 	case others > 0:
 		nodes += fmt.Sprintf(", %d without a vote", others)
+	}
+	if switching {
+		return nodes + "; a switchover is under way"
 	}
 	if s.MayBeLost {
 		return nodes + "; may be lost without harm"

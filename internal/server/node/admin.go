@@ -84,7 +84,7 @@ func (n *Node) adminStatus(ctx context.Context) operator.Status {
 		Health: word(cmp.Or(n.membership(), n.cluster.Healthy())), Rotation: n.members.RotationHere(),
 	}
 	s.Rehearsal = n.rehearsal
-	n.addSites(&s)
+	n.addSites(ctx, &s)
 	s.Risks, s.RisksUnchecked = n.risks()
 	s.Backup = n.backupSummary()
 	if d := n.cluster.State().ActiveDomainKey(); d != nil {

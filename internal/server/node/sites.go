@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"os"
@@ -38,17 +39,16 @@ func configuredPlace(cfg *config.File) membership.Place {
 	return membership.Place{Name: nodeName(cfg), Site: cmp.Or(cfg.Site, membership.DefaultSite)}
 }
 
-func (n *Node) sites() []membership.Site { return n.members.Sites(n.peerRisks().dead) }
-
-func (n *Node) addSites(s *operator.Status) {
-	s.Place, s.Sites = n.members.PlaceOf(s.NodeID), n.sites()
+func (n *Node) addSites(ctx context.Context, s *operator.Status) {
+	s.Place, s.Sites = n.members.PlaceOf(s.NodeID), n.members.CheckedSites(ctx)
 	s.Standby = n.cluster.State().Node(s.NodeID).Standby()
 }
 
-// vitalSites goes by the layout alone: voters that are down are a risk of their own.
+// vitalSites goes by the layout alone: voters that are down are a risk of their own, and so is a
+// switchover.
 func (n *Node) vitalSites() string {
 	sites := n.members.Sites(nil)
-	if len(sites) < 2 {
+	if len(sites) < 2 || n.unfinishedSwitchover() != "" {
 		return ""
 	}
 	var vital []string
