@@ -143,6 +143,19 @@ func TestNoisyNeighbour(t *testing.T) {
 	}
 }
 
+// listeners configures those of the protocols for a new node.
+func (n *neighbours) listeners(p *process) (text string) {
+	addresses := map[string]string{"api": p.api}
+	for _, proto := range protocols {
+		if s := proto.serves; s != "" {
+			addresses[s] = free(n.t)
+			text += fmt.Sprintf("listener %q {\n  serves = %[1]q\n  address = %q\n  %s\n}\n", s, addresses[s], proto.settings)
+		}
+	}
+	n.Nodes = append(n.Nodes, addresses)
+	return text
+}
+
 // open starts the nodes, with log as their audit block, and prepares the quiet account.
 func (n *neighbours) open(log string) (calls []call) {
 	// The threads' stacks count as data, used or not. With small ones the limit is more like a cgroup's.
@@ -150,15 +163,7 @@ func (n *neighbours) open(log string) (calls []call) {
 	n.shape = func(p *process) string {
 		p.ops, n.answered[p] = free(n.t), map[string]int{}
 		text := strings.Replace(plain(p), "segment_size = 1048576", log, 1) + fmt.Sprintf("listener \"ops\" {\n  address = %q\n}\n", p.ops)
-		addresses := map[string]string{"api": p.api}
-		for _, proto := range protocols {
-			if s := proto.serves; s != "" {
-				addresses[s] = free(n.t)
-				text += fmt.Sprintf("listener %q {\n  serves = %[1]q\n  address = %q\n  %s\n}\n", s, addresses[s], proto.settings)
-			}
-		}
-		n.Nodes = append(n.Nodes, addresses)
-		return text
+		return text + n.listeners(p)
 	}
 	first := n.configure()
 	n.initialize(n.t, first)

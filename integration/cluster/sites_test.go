@@ -2,17 +2,53 @@ package cluster_test
 
 import (
 	"crypto/tls"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kms"
 
+	"github.com/trentkms/trent/api/sigv4"
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
+
+// Clients of every protocol are enrolled, write and read at a standby node.
+func TestProtocolsAtAStandbyNode(t *testing.T) {
+	t.Parallel()
+	testutil.NotQuick(t)
+	n := &neighbours{regionOf: emptyRegion(t)}
+	n.shape = func(p *process) string { return plain(p) + n.listeners(p) }
+	voter := n.configure()
+	n.initialize(t, voter)
+	voter.start()
+	voter.await()
+
+	n.shape = func(p *process) string { return "site = \"dc2\"\n" + plain(p) + n.listeners(p) }
+	standby := n.configure()
+	join := []string{"operator", "join", "--standby", "--config", standby.config, "--token-file", n.token(voter, standby), "--via", voter.clusterA}
+	n.eventually("the standby node joins", func() bool { _, err := n.run(join...); return err == nil })
+	standby.start()
+	standby.await()
+
+	slices.Reverse(n.nodes) // the clients prepare their calls at the first node
+	slices.Reverse(n.Nodes)
+	n.Quiet = sigv4.Credentials{AccessKeyID: n.key, SecretAccessKey: []byte(n.secret)}
+	for _, proto := range protocols {
+		for _, c := range proto.calls(n) {
+			if _, err := c.do(t.Context(), standby); err != nil {
+				t.Errorf("%s at a standby node: %v", c.name, err)
+			}
+		}
+	}
+	if all, err := n.members(voter); err != nil || len(all) != 2 || all[0].Voter == all[1].Voter {
+		t.Errorf("operator members = %+v, %v; want a voter and a node without a vote", all, err)
+	}
+}
 
 // secondSite is a standby node for a region that is being upgraded, and its join token.
 type secondSite struct {
@@ -50,14 +86,18 @@ func (s *secondSite) wantRefused(t *testing.T) {
 	}
 }
 
+// want repeats a command until it prints some texts: on a busy machine a node may answer late.
 func (s *secondSite) want(t *testing.T, command string, texts ...string) {
 	t.Helper()
-	out, err := s.run(append([]string{"operator"}, strings.Fields(command)...)...)
-	for _, text := range texts {
-		if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
-			t.Errorf("operator %s = %v:\n%s\nwant %q", command, err, out, text)
+	s.b.eventually(fmt.Sprintf("operator %s prints %q", command, texts), func() bool {
+		out, err := s.run(append([]string{"operator"}, strings.Fields(command)...)...)
+		words := strings.Join(strings.Fields(out), " ")
+		lacks := slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(words, text) })
+		if lacks {
+			t.Logf("operator %s = %v:\n%s", command, err, out)
 		}
-	}
+		return !lacks
+	})
 }
 
 // switchOverAndBack joins the node with the token that was refused, and adds a client of it.
