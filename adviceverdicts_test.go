@@ -68,6 +68,9 @@ var adviceVerdicts = []struct {
 	{test: "internal/protocol/vault/recipes_test.go TestRecipeFromVault", advice: []string{
 		"docs/getting-started/moving.md: mv \"$to.tmp\" \"$to\" #2",
 	}},
+	{test: "internal/protocol/vault/moved_test.go TestCopyTransitFromVault", advice: []string{
+		"internal/client/transitcopy/wrapping.go: delete it",
+	}},
 	{test: "integration/cluster/seal_test.go TestChangingSeals", advice: []string{
 		"internal/server/node/seal.go: move the token to the",
 	}},

@@ -107,7 +107,11 @@ func copyKeys(ctx context.Context, c *transitcopy.Copy, out io.Writer) error {
 	if err != nil || c.Refused == 0 {
 		return err
 	}
-	return fmt.Errorf("%s not copied in full. The manual's page \"Move to Trent\" shows how to encrypt data again", cli.Count(c.Refused, "key"))
+	advice := ""
+	if len(c.Unmovable) > 0 {
+		advice = fmt.Sprintf(`. Trent cannot take %s: the manual's page "Move to Trent" shows how to encrypt data again`, strings.Join(c.Unmovable, ", "))
+	}
+	return fmt.Errorf("%s not copied in full%s", cli.Count(c.Refused, "key"), advice)
 }
 
 func stopped(versions int, cause error) error {

@@ -78,8 +78,6 @@ func (k *key) leavesVersions() bool { return max(k.MinAvailable, 1) < k.oldest()
 // obstacle says why no region can take the key, "" if one can.
 func (k *key) obstacle() string {
 	switch {
-	case k.alias == "":
-		return "Trent allows no key of this name in this mount: choose another mount"
 	case vault.KeySpec(k.Type) == "":
 		return fmt.Sprintf("Trent has no keys of the type %.32q", k.Type)
 	case k.Convergent:
@@ -111,8 +109,10 @@ func (k *key) remarks() (all []string) {
 		all = append(all, "in Trent it computes and verifies HMACs only with sha2-256, of 1 to 4,096 bytes")
 	case k.Type == "ed25519":
 		all = append(all, "in Trent it signs and verifies only inputs of 1 to 4,096 bytes")
-	case !k.encrypts():
+	case k.isRSA():
 		all = append(all, "in Trent it signs and verifies only with sha2-256, sha2-384 and sha2-512")
+	case !k.encrypts():
+		all = append(all, "in Trent it signs only with sha2-256, sha2-384 and sha2-512, and verifies nothing that was signed with sha1")
 	}
 	if k.RotationPeriod > 0 {
 		all = append(all, "auto_rotate_period is not copied, and Vault goes on rotating the key")

@@ -5,21 +5,20 @@ package transitcopy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/protocol/enrolment"
 	"github.com/trentkms/trent/internal/protocol/vault"
 )
 
@@ -42,8 +41,14 @@ type Copy struct {
 	Copied, There, Unchecked, Refused int
 	// Partial are the keys that were copied without their old versions or their ciphertexts.
 	Partial []string
+	// Unmovable are the refused keys of a kind that the region cannot take.
+	Unmovable []string
 
 	wrapping *wrapping
+	// inKV says that ToMount is a mount of KV, or inside one.
+	inKV bool
+	// stoppedBy is the key after whose refusal nothing more is changed.
+	stoppedBy string
 	// done are the keys that were copied, as Vault showed them before.
 	done []*key
 }
@@ -55,7 +60,12 @@ type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
-// refusals are Trent's errors of that kind.
+// unmovable is a refusal that no permission, setting or repetition ends.
+type unmovable struct{ error }
+
+func (u unmovable) Unwrap() error { return u.error }
+
+// refusals are Trent's errors that concern one key.
 var refusals = []string{
 	"AccessDeniedException", "AlreadyExistsException", "DisabledException", "IncorrectKeyMaterialException", "InvalidCiphertextException",
 	"KMSInvalidStateException", "LimitExceededException", "UnsupportedOperationException", "ValidationException",
@@ -67,9 +77,12 @@ func concernsOneKey(err error) bool {
 	return refused || answered && !answer.passing() || slices.ContainsFunc(refusals, func(code string) bool { return awsclient.IsCode(err, code) })
 }
 
-// Run copies the keys. It goes on after a key that is refused for what it is.
+// Run copies the keys. It checks all of them before it changes the first, since Vault cannot undo
+// making a key exportable. It goes on after a key that is refused for what it is, but changes
+// nothing more once a permission is missing or a transfer has failed.
 func (c *Copy) Run(ctx context.Context) error {
-	if keyring := vault.KeyringAlias(c.ToMount); keyring != "" && c.kms(ctx, "DescribeKey", members{"KeyId": keyring}, nil) == nil {
+	c.inKV = c.targetIsInKV(ctx)
+	if c.inKV && !strings.Contains(c.ToMount, "/") { // a mount inside may be older than that of KV
 		return fmt.Errorf("%q is a mount of KV in Trent: choose another name", c.ToMount)
 	}
 	names, err := c.names(ctx)
@@ -77,16 +90,39 @@ func (c *Copy) Run(ctx context.Context) error {
 		return err
 	}
 	defer c.removeWrapping(ctx)
+	var plans []*plan
 	for _, name := range names {
 		if wrappingName.MatchString(name) {
-			c.say(name, "skipped: it is the public wrapping key of a copy that runs or was stopped")
+			c.say(name, "skipped: it is the public wrapping key of a copy that runs or was killed. %s", c.removal(name))
 			continue
 		}
-		if err := c.settle(name, c.key(ctx, name)); err != nil {
+		p, err := c.check(ctx, name)
+		if err == nil {
+			plans = append(plans, p)
+		} else if denied(err) {
+			c.stoppedBy = cmp.Or(c.stoppedBy, name)
+		}
+		if err := c.settle(name, err); err != nil {
+			return err
+		}
+	}
+	for _, p := range plans {
+		if err := c.settle(p.key.Name, c.carryOut(ctx, p)); err != nil {
 			return err
 		}
 	}
 	return c.findChanges(ctx, names)
+}
+
+// targetIsInKV looks for the mount's keyring. Only an alias that exists can be denied.
+func (c *Copy) targetIsInKV(ctx context.Context) bool {
+	first, _, _ := strings.Cut(c.ToMount, "/")
+	keyring := vault.KeyringAlias(first)
+	if keyring == "" {
+		return false
+	}
+	err := c.kms(ctx, "DescribeKey", members{"KeyId": keyring}, nil)
+	return err == nil || denied(err)
 }
 
 // settle reports an error that concerns only one key, and returns any other.
@@ -95,6 +131,9 @@ func (c *Copy) settle(name string, err error) error {
 	case concernsOneKey(err):
 		c.Refused++
 		c.say(name, "NOT COPIED: %v", err)
+		if _, is := errors.AsType[unmovable](err); is {
+			c.Unmovable = append(c.Unmovable, name)
+		}
 	case err != nil:
 		return fmt.Errorf("key %q: %w", name, err)
 	}
@@ -153,45 +192,84 @@ func (c *Copy) kms(ctx context.Context, operation string, in members, out any) e
 	return json.Unmarshal(answer, out)
 }
 
+func (c *Copy) keyPath(name string) string { return c.Mount + "/keys/" + name }
+
 func (c *Copy) read(ctx context.Context, name string) (*key, error) {
 	k := &key{}
-	err := c.From.call(ctx, http.MethodGet, c.Mount+"/keys/"+name, nil, k)
-	k.Name, k.alias = name, vault.KeyAlias(c.ToMount, name)
+	err := c.From.call(ctx, http.MethodGet, c.keyPath(name), nil, k)
+	k.Name, k.alias = name, enrolment.TransitAlias(c.ToMount, name)
 	return k, err
 }
 
-// key copies one key. Whatever can refuse it comes before the first change on either side.
-func (c *Copy) key(ctx context.Context, name string) error {
+// plan is what has to be done for a key that has passed all checks.
+type plan struct {
+	key       *key
+	there     map[int32]version
+	missing   []members
+	unchecked int
+}
+
+// check finds whatever can refuse a key, and changes nothing on either side.
+func (c *Copy) check(ctx context.Context, name string) (*plan, error) {
 	k, err := c.read(ctx, name)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	if k.alias == "" {
+		return nil, refusal("Trent allows no key of this name in this mount: choose another mount")
 	}
 	if reason := k.obstacle(); reason != "" {
-		return refusal(reason)
+		return nil, unmovable{refusal(reason)}
 	}
-	there, err := c.versionsThere(ctx, k)
+	p := &plan{key: k}
+	p.there, err = c.versionsThere(ctx, k)
+	if awsclient.IsCode(err, "UnsupportedOperationException") && strings.Contains(err.Error(), "HSM") { // or a node is too old
+		return nil, unmovable{err}
+	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	missing, unchecked, err := c.compare(ctx, k, there)
-	if err != nil {
-		return err
+	if c.inKV && len(p.there) == 0 {
+		return nil, refusal(fmt.Sprintf("%q is inside a mount of KV in Trent: choose another mount", c.ToMount))
 	}
-	if len(missing) > 0 {
-		if err := c.move(ctx, k, missing); err != nil {
+	p.missing, p.unchecked, err = c.compare(ctx, k, p.there)
+	switch {
+	case err != nil || len(p.missing) == 0:
+		return p, err
+	case !k.Exportable && !c.MakeExportable:
+		return nil, refusal("it is not exportable. --make-exportable sets that in Vault, where it cannot be undone")
+	}
+	if err := c.getWrapping(ctx); err != nil {
+		return nil, errors.New("making the wrapping key: " + err.Error()) // without its cause it stops the copy
+	}
+	return p, c.checkToken(ctx, p)
+}
+
+// carryOut copies the missing versions of a key, and reports the result.
+func (c *Copy) carryOut(ctx context.Context, p *plan) error {
+	k, name := p.key, p.key.Name
+	if len(p.missing) > 0 {
+		if c.stoppedBy != "" {
+			return refusal(fmt.Sprintf("it is left unchanged because of %s: solve that first, or select other keys with --key", c.stoppedBy))
+		}
+		if _, err := c.versionsThere(ctx, k); err != nil { // earlier keys may have used up the quota
+			return err
+		}
+		if err := c.move(ctx, k, p.missing); err != nil {
+			c.stoppedBy = name
 			return err
 		}
 	}
 	if err := c.confirm(ctx, k); err != nil {
 		return err
 	}
-	c.There += int(k.Latest-k.oldest()) + 1 - len(missing)
-	c.Unchecked += unchecked
-	c.say(name, "%s, versions %d to %d, %d of them new", k.Type, k.oldest(), k.Latest, len(missing))
-	if unchecked > 0 {
+	c.There += int(k.Latest-k.oldest()) + 1 - len(p.missing)
+	c.Unchecked += p.unchecked
+	c.say(name, "%s, versions %d to %d, %d of them new", k.Type, k.oldest(), k.Latest, len(p.missing))
+	if p.unchecked > 0 {
 		c.say(name, "versions below %d are not checked: min_encryption_version keeps Vault from using them", k.MinEncryption)
 	}
-	if len(there) > 0 && slices.Min(slices.Collect(maps.Keys(there))) < k.oldest() {
+	if len(p.there) > 0 && slices.Min(slices.Collect(maps.Keys(p.there))) < k.oldest() {
 		c.say(name, "Trent still has versions below %d from an earlier copy, which Vault no longer allows", k.oldest())
 	}
 	for _, remark := range k.remarks() {
@@ -277,9 +355,6 @@ func (c *Copy) compare(ctx context.Context, k *key, there map[int32]version) (mi
 
 // move has Vault wrap versions for Trent's HSM, which stores each only if it passes its check.
 func (c *Copy) move(ctx context.Context, k *key, checks []members) error {
-	if !k.Exportable && !c.MakeExportable {
-		return refusal("it is not exportable. --make-exportable sets that in Vault, where it cannot be undone")
-	}
 	if c.DryRun {
 		if !k.Exportable {
 			c.say(k.Name, "would be made exportable in Vault, for good")
@@ -287,11 +362,11 @@ func (c *Copy) move(ctx context.Context, k *key, checks []members) error {
 		c.Copied += len(checks)
 		return nil
 	}
-	if err := c.makeWrapping(ctx); err != nil {
-		return errors.New("making the wrapping key: " + err.Error()) // without its cause it stops the copy
+	if err := c.importWrapping(ctx); err != nil {
+		return errors.New("importing the wrapping key: " + err.Error()) // without its cause it stops the copy
 	}
 	if !k.Exportable {
-		if err := c.From.call(ctx, http.MethodPost, c.Mount+"/keys/"+k.Name+"/config", members{"exportable": true}, nil); err != nil {
+		if err := c.From.call(ctx, http.MethodPost, c.keyPath(k.Name)+"/config", members{"exportable": true}, nil); err != nil {
 			return err
 		}
 		c.say(k.Name, "made exportable in Vault, for good")
@@ -299,7 +374,7 @@ func (c *Copy) move(ctx context.Context, k *key, checks []members) error {
 	for _, in := range checks {
 		number := in["VersionNumber"].(int32)
 		var wrapped struct{ Keys map[int32][]byte }
-		path := fmt.Sprintf("%s/byok-export/%s/%s/%d?hash=%s", c.Mount, c.wrapping.name, k.Name, number, c.wrapping.hash())
+		path := c.exportPath(k, in) + "?hash=" + c.wrapping.hash()
 		if err := c.From.call(ctx, http.MethodGet, path, nil, &wrapped); err != nil {
 			return err
 		}
@@ -313,50 +388,4 @@ func (c *Copy) move(ctx context.Context, k *key, checks []members) error {
 		c.Copied++
 	}
 	return nil
-}
-
-// wrapping is an RSA pair of Trent's HSM. Its public half is a key in Vault while the copy runs.
-type wrapping struct {
-	ImportToken, PublicKey []byte
-	WrappingAlgorithm      string
-
-	name string
-}
-
-const wrappingPrefix = "trent-copy-"
-
-var wrappingName = regexp.MustCompile(`^` + wrappingPrefix + `[a-z2-7]{26}$`)
-
-// hash is that of RSA-OAEP, as Vault names it.
-func (w *wrapping) hash() string {
-	return "SHA" + strings.TrimPrefix(w.WrappingAlgorithm, "RSA_AES_KEY_WRAP_SHA_")
-}
-
-func (c *Copy) makeWrapping(ctx context.Context) error {
-	if c.wrapping != nil {
-		return nil
-	}
-	w := &wrapping{name: wrappingPrefix + strings.ToLower(rand.Text())}
-	if err := c.kms(ctx, "GetParametersForTransitImport", members{}, w); err != nil {
-		return err
-	}
-	c.wrapping = w // Vault may make the key even if its answer is lost
-	public := string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: w.PublicKey}))
-	return c.From.call(ctx, http.MethodPost, c.Mount+"/keys/"+w.name+"/import", members{"type": "rsa-3072", "public_key": public}, nil)
-}
-
-// removeWrapping also runs after an interruption. A key that stays does no harm.
-func (c *Copy) removeWrapping(ctx context.Context) {
-	if c.wrapping == nil {
-		return
-	}
-	ctx, path := context.WithoutCancel(ctx), c.Mount+"/keys/"+c.wrapping.name
-	err := c.From.call(ctx, http.MethodPost, path+"/config", members{"deletion_allowed": true}, nil)
-	if err == nil {
-		err = c.From.call(ctx, http.MethodDelete, path, nil, nil)
-	}
-	if err != nil {
-		c.say(c.wrapping.name, "this public wrapping key may still be in Vault: %v", err)
-	}
-	c.wrapping = nil
 }

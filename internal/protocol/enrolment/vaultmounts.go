@@ -39,13 +39,22 @@ func (in *VaultInput) needsMountGuard() bool {
 		slices.ContainsFunc(in.Keys, func(key string) bool { return strings.HasPrefix(aliasPattern(key), "alias/*") })
 }
 
+// TransitAlias returns the alias of a transit key that a client can be given, "" for any other
+// mount and name.
+func TransitAlias(mount, name string) string {
+	if alias := vault.KeyAlias(mount, name); !strings.HasPrefix(alias, KMIPAliases) {
+		return alias
+	}
+	return ""
+}
+
 func (in *VaultInput) checkKeys() error {
 	for _, key := range in.Keys {
 		mount, name := splitKey(key)
 		first, _, _ := strings.Cut(mount, "/")
-		switch alias := vault.KeyAlias(mount, strings.ReplaceAll(name, "*", "x")); {
+		switch {
 		case key == allMounts:
-		case alias == "", strings.HasPrefix(alias, KMIPAliases):
+		case TransitAlias(mount, strings.ReplaceAll(name, "*", "x")) == "":
 			return invalid("%q cannot be the name of a transit key", key)
 		case slices.Contains(in.Mounts, first):
 			return invalid("%q cannot be a mount of both KV and transit", first)

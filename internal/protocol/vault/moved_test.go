@@ -1,6 +1,10 @@
 package vault_test
 
 import (
+	"crypto/ecdsa"
+	"crypto/rand"
+	"crypto/sha3"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -8,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -35,7 +40,106 @@ func TestCopyTransit(t *testing.T) {
 
 func TestCopyTransitFromVault(t *testing.T) {
 	from := realVault(t)
-	newLab(t).moveIn(from, from.fill(), func() []made { return from.rotate(rotatedLater...) }).signsFor(from)
+	l, all := newLab(t), from.fill()
+	l.copiesWithPolicy(from)
+	to := l.moveIn(from, all, func() []made { return from.rotate(rotatedLater...) })
+	to.signsFor(from)
+	for _, hash := range []string{"sha2-224", "sha3-224", "sha3-256", "sha3-384", "sha3-512"} {
+		for _, name := range []string{"p256", "p384", "p521"} {
+			to.accepts("old", []made{from.produce("sign", name, object{"input": encoded("hello"), "hash_algorithm": hash})})
+		}
+	}
+}
+
+// copiesWithPolicy copies a key of real Vault with the capabilities that the manual lists, and not
+// without byok-export. Then it follows the advice on what a killed copy leaves.
+func (l *lab) copiesWithPolicy(from *client) {
+	t := l.T
+	from.call("POST", "transit/keys/limited", object{})
+	policy := `path "transit/keys/*" { capabilities = ["read"] }
+		path "transit/keys/trent-copy-*" { capabilities = ["update", "delete"] }
+		path "transit/keys/limited/config" { capabilities = ["update"] }
+		path "transit/encrypt/*" { capabilities = ["update"] }`
+	from.call("POST", "sys/policies/acl/copy", object{"policy": policy})
+	from.call("POST", "sys/policies/acl/export", object{"policy": `path "transit/byok-export/*" { capabilities = ["read"] }`})
+	for i, c := range []struct{ token, refusal string }{
+		{`"policies":["copy"]`, "lacks read on transit/byok-export/"}, {`"policies":["copy"],"no_default_policy":true`, "byok-export/.* 403"},
+		{`"policies":["copy","export"],"no_default_policy":true`, ""}, {`"policies":["copy","export"]`, ""},
+	} {
+		_, answer := from.send("POST auth/token/create {" + c.token + "}")
+		limited := l.copier(from, fmt.Sprint("limited", i), "limited")
+		limited.From.Token = regexp.MustCompile(`hvs\.[^"]+`).FindString(answer)
+		l.copies(limited, c.refusal)
+		from.want(fmt.Sprintf(`GET transit/keys/limited => 200 "exportable":%t`, c.refusal == ""))
+	}
+	from.call("POST", "transit/keys/limited/config", object{"deletion_allowed": true})
+	from.call("DELETE", "transit/keys/limited", nil)
+
+	name := "trent-copy-" + strings.Repeat("a", 26)
+	from.call("POST", "transit/keys/"+name, object{})
+	left := l.copier(from, "transit", name)
+	l.copies(left, "")
+	_, advice, _ := strings.Cut(fmt.Sprint(left.Report), "delete it: ")
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", advice) //nolint:gosec // the copy's commands
+	cmd.Env = []string{"VAULT_ADDR=" + from.address, "VAULT_TOKEN=" + from.token, "HOME=" + t.TempDir(), "PATH=" + os.Getenv("TRENT_CLIENTS")}
+	testutil.Must(cmd.Output())(t)
+	from.want("GET transit/keys/" + name + " => 404")
+}
+
+func TestCopyTransitChecksFirst(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	for i, c := range []struct {
+		forbidden, refusal string
+		hidden             bool
+	}{
+		{forbidden: "byok-export/.*/p256/1$", refusal: "p256: NOT COPIED: Vault's token lacks read on transit/byok-export/"},
+		{forbidden: "keys/p256/config", refusal: "lacks update on transit/keys/p256/config"},
+		{forbidden: "/import$", refusal: "lacks update on transit/keys/trent-copy-"},
+		{forbidden: `keys/trent-copy-\w+$`, refusal: "lacks delete on"},
+		{forbidden: "sign/p256", refusal: "(?s)p256: NOT COPIED: .* 403.*aes: NOT COPIED: it is left unchanged because of p256"},
+		{forbidden: "capabilities-self|byok-export/.*/p256/", refusal: "p256: NOT COPIED: .*byok-export.* 403"},
+		{forbidden: "byok-export", hidden: true, refusal: "p256: NOT COPIED: it is left unchanged because of aes"},
+	} {
+		from := newReplay(t)
+		from.change(func() { from.forbidden, from.hidden = regexp.MustCompile(c.forbidden), c.hidden })
+		for _, dry := range []bool{!c.hidden, false} {
+			copier := l.copier(from.client, fmt.Sprint("m", i), "aes", "p256")
+			copier.DryRun = dry
+			l.copies(copier, c.refusal)
+			if copier.Copied > 0 || len(copier.Unmovable) > 0 {
+				t.Errorf("without %s the copy takes %d versions and gives up %v, want neither", c.forbidden, copier.Copied, copier.Unmovable)
+			}
+		}
+		from.want(fmt.Sprintf(`GET transit/keys/aes => 200 "exportable":%t`, c.hidden))
+		from.want(`GET transit/keys/p256 => 200 "exportable":false`)
+	}
+
+	// No client could be enrolled for these.
+	from := newReplay(t)
+	l.admin()
+	for _, name := range []string{"kmip.x", "kv.db", "aws.s3"} {
+		from.change(func() { from.Keys[name] = from.Keys["aes"] })
+		l.copies(l.copier(from.client, "transit", name), "no key of this name")
+	}
+	l.copies(l.copier(from.client, "secret/app", "kmip.x"), "a mount of KV")
+	from.want(`GET transit/keys/kmip.x => 200 "exportable":false`)
+	l.copies(l.copier(from.client, "other", "kmip.x"), "")
+	l.enrol(vaultenrol.Client{User: "app", Keys: []string{"other/kmip.x"}}).want(`GET other/keys/kmip.x => 200`)
+}
+
+func TestVerifyWithFurtherHashes(t *testing.T) {
+	t.Parallel()
+	l, from := newLab(t), newReplay(t)
+	l.copies(l.copier(from.client, "transit", "p256", "rsa"), "")
+	private := testutil.Must(x509.ParsePKCS8PrivateKey(from.Keys["p256"].Material["1"]))(t).(*ecdsa.PrivateKey)
+	digest, admin := sha3.Sum256([]byte("hello")), l.admin()
+	signature := "vault:v1:" + encoded(string(testutil.Must(ecdsa.SignASN1(rand.Reader, private, digest[:]))(t)))
+	admin.accepts("transit", []made{{Key: "p256", Request: object{"input": encoded("hello"), "hash_algorithm": "sha3-256", "signature": signature}}})
+	for _, path := range []string{"verify/p256/sha1", "verify/rsa/sha3-256"} {
+		admin.want(`PUT transit/` + path + ` {"input":"aGk=","signature":"` + signature + `"} => 400 unsupported hash`)
+	}
+	admin.want(`PUT transit/sign/p256/sha3-256 {"input":"aGk="} => 400 unsupported hash`)
 }
 
 // moveIn follows the manual, with the command. It returns a client of the moved keys.
@@ -55,7 +159,9 @@ func (l *lab) moveIn(from *client, all []made, rotateLater func() []made) *clien
 		}
 	}
 	run("", true, "aes: NOT COPIED: it is not exportable.*cannot be undone", "0 versions copied", "15 keys not copied")
-	run("--dry-run --make-exportable", true, "aes: would be made exportable", "25 versions would be copied", "3 keys not copied")
+	run("--key aes", true, "1 key not copied in full$")
+	run("--dry-run --make-exportable", true, "aes: would be made exportable", "25 versions would be copied",
+		"3 keys not copied in full. Trent cannot take x-convergent, x-derived, x-long: .*encrypt data again")
 	from.want(`GET transit/keys/aes => 200 "exportable":false`)
 	to.want(`GET old/keys/aes => 404`)
 
@@ -206,8 +312,8 @@ func TestCopyTransitAfterAKill(t *testing.T) {
 	}
 	left := l.copier(from.client, "a", slices.Collect(maps.Keys(from.wrapping))...)
 	l.copies(left, "")
-	if !strings.Contains(fmt.Sprint(left.Report), "skipped: it is the public wrapping key") {
-		t.Errorf("a copy reports %s of what kills have left, want it to be skipped", left.Report)
+	if !strings.Contains(fmt.Sprint(left.Report), "deletion_allowed=true && vault delete transit/keys/trent-copy-") {
+		t.Errorf("a copy reports %s of what kills have left, want the commands that remove it", left.Report)
 	}
 }
 
@@ -316,6 +422,9 @@ func TestCopyTransitRefusals(t *testing.T) {
 	denied := l.copier(from.client, "transit", "p256", "p521")
 	denied.To = &mover
 	l.copies(denied, "(?s)p256: NOT COPIED: AccessDenied.*kms:ImportKeyMaterial.*p521: NOT COPIED: AccessDenied.*kms:ImportKeyMaterial")
+	if len(denied.Unmovable) > 0 {
+		t.Errorf("a copy without permission gives up %v, want no key", denied.Unmovable)
+	}
 
 	// The right to import adds no version without kms:MoveTransitKey.
 	for _, c := range []struct{ actions, key, refusal string }{
@@ -327,6 +436,11 @@ func TestCopyTransitRefusals(t *testing.T) {
 		limited := l.copier(from.client, "transit", c.key)
 		limited.To = &mover
 		l.copies(limited, c.refusal)
+	}
+	for mount, refusal := range map[string]string{"secret": "a mount of KV", "free": ""} { // mover lacks kms:DescribeKey
+		limited := l.copier(from.client, mount, "p521")
+		limited.To = &mover
+		l.copies(limited, refusal)
 	}
 
 	// No version is replaced, and the tokens of the two kinds of import do not mix.
@@ -423,7 +537,11 @@ func TestCopyTransitToSoftHSM(t *testing.T) {
 	l.copies(l.copier(from, "transit", keys...), "")
 	l.admin().accepts("transit", of(all, keys...))
 	for _, name := range []string{"derived", "chacha", "ed25519"} {
-		l.copies(l.copier(from, "transit", name), "NOT COPIED: UnsupportedOperationException: This Region's HSM cannot")
+		c := l.copier(from, "transit", name)
+		l.copies(c, "NOT COPIED: UnsupportedOperationException: This Region's HSM cannot")
+		if len(c.Unmovable) != 1 {
+			t.Errorf("the copy of %s gives up %v, want that key", name, c.Unmovable)
+		}
 		from.want(`GET transit/keys/` + name + ` => 200 "exportable":false`)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trentkms/trent/internal/client/vaultenrol"
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
 
@@ -49,7 +50,10 @@ func recipe(t *testing.T, input string, files map[string]string, env ...string) 
 
 func TestRecipeFromVault(t *testing.T) {
 	from := realVault(t)
-	to := newLab(t).admin()
+	l := newLab(t)
+	to := l.enrol(vaultenrol.Client{User: "app", Keys: []string{"orders-aes"}, Write: true})
+	from.call("POST", "transit/keys/orders", object{"type": "rsa-2048"})
+	l.copies(l.copier(from, "transit"), "")
 	good := from.call("POST", "transit/encrypt/orders", object{"plaintext": encoded("secret")})["ciphertext"].(string)
 	run := func(ciphertext, token string) []byte {
 		files := map[string]string{"key.vault": ciphertext, "trent.env": fmt.Sprintf("export VAULT_ADDR=%s VAULT_TOKEN=%s\n", to.address, token)}
@@ -61,7 +65,7 @@ func TestRecipeFromVault(t *testing.T) {
 	if made := run(good, "wrong"); made != nil {
 		t.Errorf("the recipe writes %s although Trent refuses, want a failure", made)
 	}
-	to.want(`PUT transit/decrypt/orders {"ciphertext":"` + string(run(good, to.token)) + `"} => 200 ` + encoded("secret"))
+	to.want(`PUT transit/decrypt/orders-aes {"ciphertext":"` + string(run(good, to.token)) + `"} => 200 ` + encoded("secret"))
 }
 
 // TestRecipeFromAWS has a second node stand in for AWS.

@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -208,11 +209,15 @@ type replay struct {
 	mu         sync.Mutex
 	wrapping   map[string]*rsa.PublicKey
 	exportable map[string]bool
+	// forbidden matches the paths that the token may not use, and hidden has sys/capabilities-self
+	// not tell.
+	forbidden *regexp.Regexp
+	hidden    bool
 }
 
 func newReplay(t *testing.T) *replay {
 	t.Helper()
-	r := &replay{wrapping: map[string]*rsa.PublicKey{}, exportable: map[string]bool{}}
+	r := &replay{wrapping: map[string]*rsa.PublicKey{}, exportable: map[string]bool{}, forbidden: regexp.MustCompile("^$")}
 	if err := json.Unmarshal(testutil.Must(os.ReadFile(recordingFile))(t), &r.recording); err != nil {
 		t.Fatal(err)
 	}
@@ -241,6 +246,10 @@ func (r *replay) rotateLater() []made {
 func (r *replay) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.forbidden.MatchString(strings.TrimPrefix(request.URL.Path, "/v1/")) {
+		w.WriteHeader(http.StatusForbidden)
+		return
+	}
 	var in object
 	_ = json.NewDecoder(request.Body).Decode(&in) // a read has no body
 	data, err := r.answer(request, append(strings.Split(strings.TrimPrefix(request.URL.Path, "/v1/transit/"), "/"), "", "", ""), in)
@@ -257,6 +266,15 @@ func (r *replay) answer(request *http.Request, path []string, in object) (object
 	switch verb := path[0] + "/" + path[2]; {
 	case request.URL.Path == "/v1/sys/internal/ui/mounts/transit":
 		return object{"type": "transit"}, nil
+	case request.URL.Path == "/v1/sys/capabilities-self":
+		has := object{}
+		for _, asked := range in["paths"].([]any) {
+			has[asked.(string)] = []string{"read", "update", "delete"}
+			if r.forbidden.MatchString(asked.(string)) && !r.hidden {
+				has[asked.(string)] = []string{"deny"}
+			}
+		}
+		return has, nil
 	case path[0] == "byok-export" && r.wrapping[name] != nil && r.exportable[path[2]]:
 		hash := map[string]crypto.Hash{"SHA1": crypto.SHA1, "SHA256": crypto.SHA256}[request.URL.Query().Get("hash")]
 		return object{"keys": object{path[3]: wrapFor(r.t, r.wrapping[name], hash, r.Keys[path[2]].Material[path[3]])}}, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto"
+	_ "crypto/sha3"   // for curveHashes
 	_ "crypto/sha512" // for crypto.SHA384 and crypto.SHA512
 	"encoding/base64"
 	"errors"
@@ -18,6 +19,12 @@ import (
 )
 
 var hashes = map[string]crypto.Hash{"sha2-256": crypto.SHA256, "sha2-384": crypto.SHA384, "sha2-512": crypto.SHA512}
+
+// curveHashes are the further hashes with which ECDSA verifies what Vault has signed. SHA-1 is not
+// among them, since one signature would be good for two colliding inputs.
+var curveHashes = map[string]crypto.Hash{
+	"sha2-224": crypto.SHA224, "sha3-224": crypto.SHA3_224, "sha3-256": crypto.SHA3_256, "sha3-384": crypto.SHA3_384, "sha3-512": crypto.SHA3_512,
+}
 
 // hash is the one that the path or a parameter names.
 func (x *exchange) hash() crypto.Hash {
@@ -53,11 +60,16 @@ func (s *signing) encoding() *base64.Encoding {
 	return standard
 }
 
-func (x *exchange) signing(k *fsm.Key) *signing {
+// signing reads the parameters. With ECDSA it also takes the hashes in further.
+func (x *exchange) signing(k *fsm.Key, further map[string]crypto.Hash) *signing {
 	p := &x.params
 	input, prehashed := p.bytes("input"), p.flag("prehashed")
 	padding, form := cmp.Or(p.text("signature_algorithm"), "pss"), cmp.Or(p.text("marshaling_algorithm"), "asn1")
-	s := &signing{kind: "DIGEST", hash: x.hash(), jws: form == "jws"}
+	s := &signing{kind: "DIGEST", hash: further[cmp.Or(x.route.option, p.text("hash_algorithm"))], jws: form == "jws"}
+	c, onCurve := curves[shape.KeySpec(k.Spec)]
+	if s.hash == 0 || !onCurve || prehashed && len(input) != s.hash.Size() {
+		s.hash = x.hash()
+	}
 	s.salt = x.saltLength(s.hash)
 	p.refuse("signature_context", "only pure Ed25519 signatures are")
 	if form != "asn1" && form != "jws" {
@@ -77,7 +89,7 @@ func (x *exchange) signing(k *fsm.Key) *signing {
 		input = digest.Sum(nil)
 	}
 	algorithm := "ECDSA_" + hashName(s.hash)
-	switch c, onCurve := curves[shape.KeySpec(k.Spec)]; {
+	switch {
 	case onCurve && len(input) == s.hash.Size():
 		input, algorithm = c.fit(input), "ECDSA_"+hashName(c.hash)
 	case !strings.HasPrefix(k.Spec, "RSA_"):
@@ -111,7 +123,7 @@ func sign(x *exchange) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	s := x.signing(k)
+	s := x.signing(k, nil)
 	in := &region.SignInput{KeyID: alias, Message: s.message, MessageType: s.kind, SigningAlgorithm: s.algorithm}
 	p := x.kms("Sign", in, func(out any) (_ any, err error) {
 		sig := []byte(out.(*region.SignOutput).Signature)
@@ -136,7 +148,7 @@ func verify(x *exchange) (plan, error) {
 	if text := x.params.text("hmac"); text != "" {
 		return verifyMAC(x, alias, k, text)
 	}
-	s := x.signing(k)
+	s := x.signing(k, curveHashes)
 	version, sig, err := parseVersioned("signature", x.params.text("signature"), s.encoding())
 	if err != nil {
 		return plan{}, err
