@@ -126,13 +126,14 @@ func (g *gate) follow(ctx context.Context, reasons func(context.Context) []strin
 		case <-g.life.Done():
 			return
 		}
+		asked := time.Now() // without a majority, the answer itself takes healthTimeout
 		trouble := strings.Join(reasons(ctx), "; ")
-		switch {
-		case trouble == "":
+		if trouble == "" {
 			since = time.Time{}
-		case since.IsZero():
-			since, trouble = time.Now(), ""
-		case time.Since(since) < refuseAfter:
+		} else if since.IsZero() {
+			since = asked
+		}
+		if time.Since(since) < refuseAfter {
 			trouble = ""
 		}
 		g.update(func() { g.trouble = trouble })

@@ -35,7 +35,7 @@ func (s quietSocket) Close() error {
 func TestGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var open atomic.Int32
-		var red, taken atomic.Bool
+		var red, slow, taken atomic.Bool
 		listen := func(address string) (net.Listener, error) {
 			if taken.Load() || address != "host:5696" {
 				return nil, errors.New("the address is taken")
@@ -48,6 +48,9 @@ func TestGate(t *testing.T) {
 		server, ended := kmipServer{kmip.NewServer(kmip.Config{}), g}, make(chan error, 1)
 		go func() { ended <- server.Serve(g) }()
 		go g.follow(t.Context(), func(context.Context) []string {
+			if slow.Load() {
+				time.Sleep(healthTimeout)
+			}
 			if red.Load() {
 				return []string{"red"}
 			}
@@ -67,6 +70,12 @@ func TestGate(t *testing.T) {
 			red.Store(false)
 			after(gateInterval, "green again", 1)
 		}
+		red.Store(true)
+		slow.Store(true)
+		after(refuseAfter+gateInterval, "red, and the check waits for a majority", 0)
+		red.Store(false)
+		slow.Store(false)
+		after(healthTimeout+gateInterval, "the majority is back", 1)
 		red.Store(true)
 		after(refuseAfter+gateInterval, "red for longer", 0)
 		red.Store(false)
