@@ -29,6 +29,16 @@ func (o *object) link(of int64, to string) {
 	o.own = append(o.own, stored(attrLink, ttlv.Struct(tagAttributeValue, number(tagLinkType, of), ttlv.String(tagLinkedID, to))))
 }
 
+// linked returns the ID that a link of a type leads to, "" if there is none.
+func (o *object) linked(of int64) string {
+	for _, a := range o.own {
+		if a.Name == attrLink && valueOf(a).Get(tagLinkType).Int() == of {
+			return string(valueOf(a).Get(tagLinkedID).Value)
+		}
+	}
+	return ""
+}
+
 func newObject(id string, of kind) *object {
 	return &object{Secret: fsm.Secret{ID: id, Type: of.name, State: fsm.SecretPreActive}, kind: of}
 }
@@ -127,6 +137,10 @@ func (c *call) rekey(ctx context.Context) error {
 	old, o := c.object, newObject(c.made[0], symmetricKey)
 	if old.kind != symmetricKey {
 		return fail(permissionDenied, "Only a symmetric key can be re-keyed.")
+	}
+	// A signed request may be a repetition after a lost answer. KMIP lets its clients re-key again.
+	if next := old.linked(linkReplacement); next != "" && c.named != "" {
+		return fail(illegalOperation, "The key has been replaced already, by %s. To rotate again, re-key that one.", next)
 	}
 	o.own = slices.Clone(old.own)
 	o.drop(attrActivation, attrDeactivation, attrProcessStart, attrProtectStop, attrCompromise, attrOccurrence, attrRevocation, attrLink)

@@ -21,9 +21,11 @@ func TestRekeyAndRevokeCommands(t *testing.T) {
 	second, _ := l.trent("", "", "kmip", "rekey", "alias/kmip/grid", s.ids[0])
 	s.ids = append(s.ids, strings.TrimSpace(second))
 	s.want("Locate @Name='k | GetAttributes AttributeName='State", "ok UID=$2 | ok UID=$2 @State=e2")
+	l.trent("error: .*replaced already, by "+s.ids[1], "", "kmip", "rekey", c.Keyring, s.ids[0])
 	l.trent("", "", "kmip", "rekey", c.Keyring, "--name", "k")
 	s.want("Locate @Name='k", "ok UID=$3")
 	s.want("Get UID=$1", key)
+	s.want("ReKey UID=$1", "ok UID=$4") // as in 0.3.0
 	l.trent("error: .*no key .*nobody", "", "kmip", "rekey", c.Keyring, "--name", "nobody")
 	l.trent("error: .*ID or --name", "", "kmip", "rekey", c.Keyring)
 	l.trent("error: NotFoundException", "", "kmip", "rekey", c.Keyring, "none")
