@@ -13,6 +13,7 @@ import (
 	"github.com/trentkms/trent/internal/cli"
 	"github.com/trentkms/trent/internal/cli/clitest"
 	"github.com/trentkms/trent/internal/client/awsclient"
+	"github.com/trentkms/trent/internal/client/enrolapi"
 	"github.com/trentkms/trent/internal/service/operator"
 )
 
@@ -65,6 +66,14 @@ func TestEnvOfARealNode(t *testing.T) {
 	}
 	if account, err := c.Account(t.Context()); err != nil || account != s.File.Account {
 		t.Errorf("a client with this environment is of account %q: %v", account, err)
+	}
+	_, enrolling := enrolapi.List(t.Context(), c, "kmip")
+	for code, err := range map[string]error{
+		"InvalidClientTokenId": c.IAM(t.Context(), "ListUsers", nil, nil), "UnrecognizedClientException": enrolling,
+	} {
+		if !awsclient.IsCode(err, code) || !strings.Contains(err.Error(), "Unset AWS_SESSION_TOKEN") {
+			t.Errorf("IAM with this environment = %v, want %s with the next step", err, code)
+		}
 	}
 	var shown struct {
 		Credentials operator.ClientCredentials `json:"credentials"`

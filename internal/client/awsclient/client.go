@@ -152,12 +152,24 @@ func (c *Client) call(ctx context.Context, service, version, operation string, i
 		return err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return errorOf(resp.Status, answer)
+		return c.explain(service, errorOf(resp.Status, answer))
 	}
 	if out == nil {
 		return nil
 	}
 	return decodeResult(answer, operation+"Result", out)
+}
+
+// explain adds the likely cause to IAM's refusal of a session, which reads as if the token were
+// damaged. The JSON operations that are signed for IAM have the second code.
+func (c *Client) explain(service string, err error) error {
+	unknown := IsCode(err, "InvalidClientTokenId") || IsCode(err, "UnrecognizedClientException")
+	if !unknown || service != "iam" || c.Credentials.SessionToken == "" {
+		return err
+	}
+	return fmt.Errorf("%w This command calls IAM, which refuses the temporary credentials of 'trent operator env --credentials' "+
+		"and of GetSessionToken. Unset AWS_SESSION_TOKEN, and set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to an "+
+		"administrator's access key, or to the root access key that 'trent operator init' printed", err)
 }
 
 func errorOf(status string, answer []byte) error {

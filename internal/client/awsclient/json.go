@@ -20,7 +20,7 @@ func (c *Client) JSON(ctx context.Context, service, target string, body []byte) 
 	for pause := 100 * time.Millisecond; ; pause *= 2 {
 		answer, err := c.postJSON(ctx, service, target, body)
 		if !IsCode(err, "ThrottlingException") || pause > 4*time.Second {
-			return answer, err
+			return answer, c.explain(service, err)
 		}
 		select {
 		case <-ctx.Done():
