@@ -16,12 +16,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/ovh/kmip-go/kmipclient"
 
 	"github.com/trentkms/trent/internal/base/clientcert"
+	"github.com/trentkms/trent/internal/client/enrolapi"
+	"github.com/trentkms/trent/internal/protocol/enrolment"
 	"github.com/trentkms/trent/internal/server/node/nodetest"
 	"github.com/trentkms/trent/internal/testing/testutil"
 )
@@ -129,4 +132,15 @@ func TestCAFileOfEnrolment(t *testing.T) {
 	s.trent("kmip enrol c --certificate leaf --dir d", "append the certificate of its issuer")
 	s.trent("kmip enrol c --certificate leaf", "--dir writes it")
 	s.trent("kmip enrol c --certificate chain --server kmip.example.internal", "lacks the name kmip.example.internal")
+	s.trent("kmip enrol c --certificate chain --ca-file self-signed", "WARNING: self-signed does not verify")
+	s.trent("kmip enrol c --certificate chain --ca-file c/ca.pem", "private key  its own\n$")
+	// A file with only a root fits through the issuers, so the node has to tell them.
+	told := testutil.Must(enrolapi.Call[enrolment.ListenerOutput](t.Context(), s.root, "GetClientListener",
+		enrolment.ListenerInput{Protocol: enrolment.KMIP}))(t)
+	if n := strings.Count(told.ServerCertificate, "BEGIN"); n != 2 {
+		t.Errorf("GetClientListener tells %d certificates, want the listener's and its issuer", n)
+	}
+	write("cut", "CERTIFICATE", leaf, issuer[:99])
+	s.trent("kmip enrol c --certificate cut", "WARNING: cut has .* cut short")
+	s.trent("kmip enrol c --certificate chain --ca-file cut", "WARNING: cut has .* cut short")
 }

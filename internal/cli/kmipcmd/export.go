@@ -20,6 +20,8 @@ type exporting struct {
 	user, passwordFile                string
 	caFile, serverName, version       string
 	legacy                            bool
+
+	warnings []string // about the files
 }
 
 func exportCommand() *cobra.Command {
@@ -63,6 +65,7 @@ func (e *exporting) run(cmd *cobra.Command, server string, ids []string) error {
 	if err != nil {
 		return exit.Usage(err)
 	}
+	_ = warn(cmd.ErrOrStderr(), e.warnings...) // no reason to give up the export
 	conn, err := e.dial(cmd.Context(), server, cfg)
 	if err != nil {
 		return err

@@ -58,6 +58,7 @@ type pinning struct {
 	written   []string // the files of a new identity
 	listener  enrolment.ListenerOutput
 	dirGiven  bool
+	caWarning string // about caFile
 }
 
 func (p *pinning) flags(cmd *cobra.Command, dir string) {
@@ -95,7 +96,7 @@ func (p *pinning) prepare(name, dir string) (err error) {
 		p.request, err = kmipenrol.ReadRequest(p.requestFile)
 	}
 	if err == nil && p.caFile != "" {
-		p.authority, err = readCA(p.caFile)
+		err = p.readCA()
 	}
 	if err != nil {
 		return exit.Usage(err)
@@ -155,7 +156,7 @@ func (p *pinning) report(out io.Writer, c *kmipenrol.Client, id string, active b
 		c.ARN, cmp.Or(c.Keyring, "none in this region"), id, cert.NotAfter.UTC().Format(time.DateOnly), clientcert.Fingerprint(cert.Raw),
 		cmp.Or(p.server, noListener), ca, p.certificate, cmp.Or(p.key, "its own"))
 	if err == nil {
-		err = p.warnOfName(out)
+		err = warn(out, p.identity.Warning, p.caWarning, p.listenerWarning())
 	}
 	if err == nil && !active {
 		err = terminal.Say(out, "\nThe certificate works once an operator has compared its SHA-256 with the client's, and run:\n\n"+
@@ -224,9 +225,10 @@ func (p *pinning) addRegion(ctx context.Context, out io.Writer, c *kmipenrol.Cli
 	if err != nil {
 		return err
 	}
-	return terminal.Say(out, "user         %s\nkeyring      %s\n\nEnter these in the client:\n\n"+
+	err = terminal.Say(out, "user         %s\nkeyring      %s\n\nEnter these in the client:\n\n"+
 		"  server       %s\n  CA           %s\n  certificate  its present one\n"+ownKeys,
 		c.ARN, c.Keyring, cmp.Or(p.server, noListener), ca)
+	return errors.Join(err, warn(out, p.caWarning, p.listenerWarning()))
 }
 
 func enrolCommand() *cobra.Command {

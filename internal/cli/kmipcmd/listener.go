@@ -3,7 +3,6 @@ package kmipcmd
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +12,6 @@ import (
 	"path/filepath"
 
 	"github.com/trentkms/trent/cmd/trent/exit"
-	"github.com/trentkms/trent/internal/base/clientcert"
 	"github.com/trentkms/trent/internal/base/terminal"
 	"github.com/trentkms/trent/internal/client/certfile"
 	"github.com/trentkms/trent/internal/client/enrolapi"
@@ -48,23 +46,23 @@ func (p *pinning) findServer(ctx context.Context) error {
 		p.authority = told.Certificates
 	case bundle != "":
 		p.caFile = bundle
-		p.authority, err = readCA(bundle)
-		if err != nil {
+		if err := p.readCA(); err != nil {
 			return exit.Usage(err)
 		}
 	}
 	return nil
 }
 
-func readCA(file string) ([]*x509.Certificate, error) {
-	f, err := certfile.Read(file, "")
+func (p *pinning) readCA() error {
+	f, err := certfile.Read(p.caFile, "")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if f.Certificates == nil {
-		return nil, fmt.Errorf("%s has no certificate", file)
+		return fmt.Errorf("%s has no certificate", p.caFile)
 	}
-	return f.Certificates, nil
+	p.authority, p.caWarning = f.Certificates, f.Warning
+	return nil
 }
 
 // writeSettings writes the CA file, and PyKMIP's settings beside a new key. For a client that has
@@ -92,14 +90,35 @@ func (p *pinning) writeSettings(client *kmipenrol.Identity) (string, error) {
 	return said, kmipenrol.WriteSettings(p.dir, server, text)
 }
 
-// warnOfName says if the client would refuse the listener under the address that it is given.
-// A CA from a file suggests another listener than the one that the node has described.
-func (p *pinning) warnOfName(out io.Writer) error {
-	cert, _, unknown := clientcert.Parse([]byte(p.listener.ServerCertificate))
+// listenerWarning says if the client would refuse the node's listener. That is no error: the client
+// may be meant for another listener, or for a proxy with its own certificate.
+func (p *pinning) listenerWarning() string {
+	chain, err := certfile.Parse([]byte(p.listener.ServerCertificate), "")
+	if err != nil || chain.Certificates == nil { // the node is old, or has no listener
+		return ""
+	}
+	cert := chain.Certificates[0]
+	if p.caFile != "" && !kmipenrol.Verifies(p.authority, chain.Certificates) {
+		return fmt.Sprintf("%s does not verify the certificate of this node's listener, which is from %q. The client will refuse "+
+			"the server, unless it reaches another listener or a proxy. Otherwise give it the listener's CA.", p.caFile, cert.Issuer)
+	}
 	host, _, _ := net.SplitHostPort(p.server)
-	if unknown == nil && p.caFile == "" && cert.VerifyHostname(host) != nil {
-		return terminal.Say(out, "\nThe certificate of this node's listener lacks the name %s, so the client may refuse it.\n"+
-			"An operator adds names with 'trent operator kmip-certificate replace', or to the listener's own files.\n", host)
+	if cert.VerifyHostname(host) != nil {
+		return fmt.Sprintf("The certificate of this node's listener lacks the name %s, so the client may refuse it. "+
+			"An operator adds names with 'trent operator kmip-certificate replace', or to the listener's own files.", host)
+	}
+	return ""
+}
+
+// warn prints the warnings that are not empty.
+func warn(out io.Writer, warnings ...string) error {
+	for _, text := range warnings {
+		if text == "" {
+			continue
+		}
+		if err := terminal.Say(out, "\nWARNING: %s\n", text); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -52,6 +52,7 @@ func (e *exporting) identity() (*tls.Certificate, error) {
 	if pair.Key == nil {
 		return nil, fmt.Errorf("%s has no readable key of its certificate: give --key", e.certificate)
 	}
+	e.warnings = append(e.warnings, pair.Warning)
 	identity := &tls.Certificate{PrivateKey: pair.Key, Certificate: [][]byte{pair.Certificate.Raw}}
 	for _, issuer := range pair.Others {
 		identity.Certificate = append(identity.Certificate, issuer.Raw)
@@ -86,6 +87,7 @@ func (e *exporting) tls(server string) (*tls.Config, error) {
 	if trusted.Certificates == nil {
 		return nil, fmt.Errorf("%s has no certificate", e.caFile)
 	}
+	e.warnings = append(e.warnings, trusted.Warning)
 	cfg.InsecureSkipVerify = true //nolint:gosec // VerifyConnection does it
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
 		if err := verifyServer(state.PeerCertificates, trusted.Certificates, cfg.ServerName); err != nil {

@@ -33,7 +33,10 @@ type File struct {
 	Certificates []*x509.Certificate
 	Key          crypto.Signer
 	Request      *x509.CertificateRequest
+	// Warning is set by Read if a certificate was left out.
+	Warning string
 
+	unread int // certificates in PEM
 	// These say why the first certificate, or a key, could not be read.
 	badCertificate, badKey error
 }
@@ -66,6 +69,9 @@ func Read(path, password string) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+	if f.unread > 0 {
+		f.Warning = fmt.Sprintf("%s has certificates that are damaged or cut short (%d). They are left out.", path, f.unread)
+	}
 	return f, nil
 }
 
@@ -91,6 +97,8 @@ var (
 	// encoding/pem finds a block only at the beginning of a line, and only with its line breaks.
 	// Word processors make dashes of hyphens.
 	armour = regexp.MustCompile(`(?s)[-–—]{2,} ?BEGIN ([A-Z0-9 #.]+)[-–—]{2,}(.*?)[-–—]{2,} ?END`)
+	// opening also finds a certificate that has lost its end.
+	opening = regexp.MustCompile(`[-–—]{2,} ?BEGIN [A-Z0-9 #.]*CERTIFICATE[-–—]{2,}`)
 	// padding is what editors, mail programs and JSON put between the characters of base64.
 	padding = regexp.MustCompile(`\\[nrt]|[\s\p{Z}\\>"',=]`)
 )
@@ -108,6 +116,7 @@ func Parse(raw []byte, password string) (*File, error) {
 		text = bytes.ReplaceAll(own, []byte{0}, nil)
 	}
 	defer clear(text)
+	f.unread = len(opening.FindAllIndex(text, -1))
 	blocks := armour.FindAllSubmatch(text, -1)
 	if blocks == nil {
 		blocks = [][][]byte{{nil, nil, text}}
@@ -127,6 +136,9 @@ func (f *File) addBlock(label, body []byte, password string) error {
 	der, damage := base64.RawStdEncoding.AppendDecode(nil, digits)
 	if damage == nil {
 		if known, err := f.add(der, password); known {
+			if bytes.HasSuffix(label, []byte("CERTIFICATE")) {
+				f.unread--
+			}
 			return err
 		}
 		_, damage = x509.ParseCertificate(der)
@@ -225,6 +237,8 @@ type Pair struct {
 	Others []*x509.Certificate
 	// Key is nil if none was given.
 	Key crypto.Signer
+	// Warning is that of the certificate's file.
+	Warning string
 }
 
 // ReadPair reads a client's certificate. Its key is in keyFile, or for "" may be beside the
@@ -267,7 +281,7 @@ func (f *File) pair(key crypto.Signer) *Pair {
 	if at < 0 {
 		key, at = nil, max(0, slices.IndexFunc(f.Certificates, f.isLeaf))
 	}
-	return &Pair{f.Certificates[at], slices.Concat(f.Certificates[:at], f.Certificates[at+1:]), key}
+	return &Pair{f.Certificates[at], slices.Concat(f.Certificates[:at], f.Certificates[at+1:]), key, f.Warning}
 }
 
 func (f *File) isLeaf(c *x509.Certificate) bool {

@@ -122,6 +122,9 @@ func TestReadPair(t *testing.T) {
 		"no key in the file":  {leaf, leaf, "", "no private key"},
 		"too large":           {leaf + strings.Repeat(" ", maxSize), "", "", "larger than"},
 		"request":             {string(s.request), "", "", "--request"},
+		"damaged issuer":      {leaf + armoured("CERTIFICATE", s.ca.Raw[:99]), "", "", "cut short (1)"},
+		"issuer without end":  {leaf + ca[:99], "", "", "cut short (1)"},
+		"cut in the middle":   {leaf + ca[:99] + ca, "", "", "cut short (2)"},
 		"damaged, and issuer": {armoured("CERTIFICATE", s.leaf.Raw[:99]) + ca, "", "", "damaged"},
 	} {
 		pair, err := ReadPair(file(c.certificate), file(c.key), c.password)
@@ -129,6 +132,8 @@ func TestReadPair(t *testing.T) {
 		switch {
 		case err != nil:
 			got = err.Error()
+		case pair.Warning != "":
+			got = pair.Warning
 		case !pair.Certificate.Equal(s.leaf):
 			got = "the issuer"
 		case pair.Key != nil:

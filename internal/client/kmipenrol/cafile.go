@@ -36,6 +36,13 @@ func (id *Identity) CAFile(serverCA []*x509.Certificate, dir string) (text []byt
 	return text, whole
 }
 
+// Verifies reports whether a CA file has an issuer of a certificate in a server's chain.
+func Verifies(file, chain []*x509.Certificate) bool {
+	return slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
+		return slices.ContainsFunc(file, func(ca *x509.Certificate) bool { return issued(ca, c) })
+	})
+}
+
 // issued checks the signature too: the certificates of one client often have the same name.
 func issued(issuer, c *x509.Certificate) bool {
 	if !bytes.Equal(issuer.RawSubject, c.RawIssuer) {

@@ -38,6 +38,8 @@ type Identity struct {
 	Certificate *x509.Certificate
 	key         crypto.Signer
 	others      []*x509.Certificate // of the certificate's file
+	// Warning says what was left out of that file.
+	Warning string
 }
 
 // ReadIdentity is ReadProtectedIdentity for files without a password.
@@ -55,7 +57,7 @@ func ReadProtectedIdentity(certificateFile, keyFile, password string) (*Identity
 	if err := clientcert.Check(pair.Certificate, nil, "", time.Now()); err != nil {
 		return nil, fmt.Errorf("%s: %w", certificateFile, err)
 	}
-	return &Identity{Certificate: pair.Certificate, key: pair.Key, others: pair.Others}, nil
+	return &Identity{Certificate: pair.Certificate, key: pair.Key, others: pair.Others, Warning: pair.Warning}, nil
 }
 
 // MakeIdentity writes a new key and its certificate into a folder, and replaces no file. The key is

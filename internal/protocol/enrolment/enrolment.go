@@ -105,6 +105,7 @@ type ListenerInput struct {
 type ListenerOutput struct {
 	Address string `wire:"Address" default:""`
 	// CA and ServerCertificate are a KMIP listener's, in PEM. CA is "" if the node does not have it.
+	// ServerCertificate is followed by the issuers that the listener sends.
 	CA                string `wire:"CA" default:""`
 	ServerCertificate string `wire:"ServerCertificate" default:""`
 }

@@ -127,6 +127,13 @@ func (c *certificate) leaf() *x509.Certificate {
 	return leaf
 }
 
+// issuers returns the certificates that are sent after the leaf, in DER.
+func (c *certificate) issuers() [][]byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.loaded.Certificate[1:]
+}
+
 // missingNames returns the listener's names that the region's certificate lacks.
 func (c *certificate) missingNames() []string {
 	if c.kept() == nil {

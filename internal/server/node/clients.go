@@ -109,7 +109,7 @@ func (n *Node) clientListener(protocol, reached string) (out enrolment.ListenerO
 				leaf = extended.Leaf // it has all names under which clients can connect
 			}
 		}
-		out.ServerCertificate = encodePEM([][]byte{leaf.Raw})
+		out.ServerCertificate = encodePEM([][]byte{leaf.Raw}) + encodePEM(c.issuers())
 	})
 	return out
 }
