@@ -63,8 +63,8 @@ func replaceKMIPCertificateCommand() *cobra.Command {
 				return err
 			}
 			if !dryRun && !yes {
-				return exit.Held(fmt.Errorf("the new certificate would name %s. %s. Confirm with --yes",
-					strings.Join(c.Names, ", "), pinsBreak))
+				return exit.Held(fmt.Errorf("the new certificate would name %s. %s Confirm with --yes",
+					strings.Join(c.Names, ", "), strings.TrimSpace(pinsBreak+". "+terminal.InLine(c.Warning))))
 			}
 			return f.Print(cmd.OutOrStdout(), c, func(w io.Writer) error {
 				result := "The certificate is replaced. " + pinsBreak
@@ -91,6 +91,9 @@ func printKMIPCertificate(w io.Writer, c *operator.KMIPCertificate) error {
 	}
 	if err == nil && len(c.Unasked) > 0 {
 		err = terminal.Say(w, "\nThese nodes did not answer, so names of theirs may be missing: %s.\n", strings.Join(c.Unasked, ", "))
+	}
+	if err == nil && c.Warning != "" {
+		err = terminal.Say(w, "\nWARNING: %s\n", c.Warning)
 	}
 	return err
 }

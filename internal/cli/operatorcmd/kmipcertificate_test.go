@@ -44,6 +44,13 @@ func TestKMIPCertificateLasts(t *testing.T) {
 		{"replace --dry-run --add-name KMIP.example --drop-name 127.0.0.1", "names    localhost, ::1, kmip.example", false},
 		{"replace --yes --add-name kmip.example:5696", "neither a DNS name", true},
 		{"replace --yes --drop-name other.example", "not among the names", true},
+		{"replace --yes --drop-name localhost", "by that name nodes know", true},
+		{"replace --dry-run --add-name 300.1.1.1", "not an IP address that", true},
+		{"replace --dry-run --add-name 10.0.1", "not an IP address that", true},
+		{"replace --dry-run --add-name 0.0.0.0", "not an IP address that", true},
+		{"replace --dry-run --add-name ::", "not an IP address that", true},
+		{"replace --dry-run --add-name 224.0.0.1", "not an IP address that", true},
+		{"replace --dry-run --add-name 10.0.0.1,1.example", "10.0.0.1, 1.example", false},
 	} {
 		out, err := r.run(append([]string{"kmip-certificate"}, strings.Fields(c.args)...)...)
 		if err != nil {

@@ -147,6 +147,15 @@ func (n *Node) allKMIPNames(ctx context.Context) (names, unasked []string) {
 
 func notAName(name string) bool { return net.ParseIP(name) == nil && !config.HostName(name) }
 
+// unreachable recognizes what no client can connect to: an address of no single host, or a mistyped
+// address, which has the form of a DNS name.
+func unreachable(name string) bool {
+	if ip := net.ParseIP(name); ip != nil {
+		return ip.IsUnspecified() || ip.IsMulticast() || ip.Equal(net.IPv4bcast)
+	}
+	return strings.Trim(name, "0123456789.*") == ""
+}
+
 // uniqueNames joins lists, and keeps the first of the names that mean the same.
 func uniqueNames(lists ...[]string) (names []string) {
 	seen := make(map[string]bool)
@@ -213,6 +222,9 @@ func (n backend) ReplaceKMIPCertificate(ctx context.Context, in operator.KMIPCer
 	if i := slices.IndexFunc(in.Add, notAName); i >= 0 {
 		return nil, errkind.Invalid.New("%.80q is neither a DNS name like kmip.example.internal nor an IP address", in.Add[i])
 	}
+	if i := slices.IndexFunc(in.Add, unreachable); i >= 0 {
+		return nil, errkind.Invalid.New("%.80q is not an IP address that a client can connect to", in.Add[i])
+	}
 	old, leaf, err := n.storedKMIPCertificate(ctx)
 	if err != nil {
 		return nil, err
@@ -220,17 +232,21 @@ func (n backend) ReplaceKMIPCertificate(ctx context.Context, in operator.KMIPCer
 	needed, unasked := n.allKMIPNames(ctx)
 	names := uniqueNames(namesOf(leaf), in.Add, needed)
 	for _, name := range uniqueNames(in.Drop) {
+		if name == "localhost" {
+			return nil, errkind.Invalid.New("localhost cannot be dropped: by that name nodes know that the certificate is no node's")
+		}
 		i := slices.Index(names, name)
-		if i < 0 || name == "localhost" {
-			return nil, errkind.Invalid.New("%.80q is not among the names that can be dropped", name)
+		if i < 0 {
+			return nil, errkind.Invalid.New("%.80q is not among the names of the certificate", name)
 		}
 		names = slices.Delete(names, i, i+1)
 	}
 	if size := len(strings.Join(names, "....")); size > maxKMIPNameBytes { // with the framing of each
 		return nil, errkind.Invalid.New("the names take %d bytes, and %d are allowed: drop some", size, maxKMIPNameBytes)
 	}
+	warning := domainKeyWarning(n.cluster.State(), old)
 	if in.DryRun {
-		return &operator.KMIPCertificate{Names: names, Unasked: unasked}, nil
+		return &operator.KMIPCertificate{Names: names, Unasked: unasked, Warning: warning}, nil
 	}
 	key, err := newKMIPKey()
 	if err != nil {
@@ -249,7 +265,7 @@ func (n backend) ReplaceKMIPCertificate(ctx context.Context, in operator.KMIPCer
 	if err != nil {
 		return nil, fmt.Errorf("the certificate is replaced, but cannot be shown: %w", err)
 	}
-	made.Unasked = unasked
+	made.Unasked, made.Warning = unasked, warning
 	return made, nil
 }
 
@@ -275,11 +291,27 @@ func (n *Node) kmipKeyOnRemovedNodes() string {
 	if row == nil || n.certificates.lastingUntil().IsZero() {
 		return ""
 	}
-	var removed []string
+	return listOfFirst("Nodes that had the KMIP certificate's key and have left the region", removedSince(st, row))
+}
+
+func removedSince(st *fsm.State, row *fsm.KMIPCertificate) (removed []string) {
 	for r := range st.RemovedNodes() {
 		if r.Index > row.Index {
 			removed = append(removed, r.ID)
 		}
 	}
-	return listOfFirst("Nodes that had the KMIP certificate's key and have left the region", removed)
+	return removed
+}
+
+// domainKeyWarning says what a replacement of old does not cure. The operator has to compare the
+// times, since the state has none for a removal and no index for a rotation.
+func domainKeyWarning(st *fsm.State, old *fsm.KMIPCertificate) string {
+	nodes := listOfFirst("Nodes have left the region with the domain key of their time", removedSince(st, old))
+	if nodes == "" {
+		return ""
+	}
+	made := time.UnixMilli(st.ActiveDomainKey().CreatedAt).UTC().Format(time.RFC3339)
+	return nodes + " The present domain key, which seals the certificate's new key, was made at " + made + ". " +
+		"If a node left after that, its HSM can read the new key from a later snapshot, like all of the region's keys. " +
+		"Unless that HSM is safe or gone, run 'trent operator rotate-domain-key', and replace the certificate after that."
 }

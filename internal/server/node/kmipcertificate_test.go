@@ -159,14 +159,15 @@ func TestKMIPCertificateOfSeveralNodes(t *testing.T) {
 	if _, err := kmipChain(t, c, "c.example", tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256); err != nil {
 		t.Errorf("a handshake with only an ECDSA suite = %v, want it to work as with 0.3.0", err)
 	}
-	replace := func(at *nodetest.Served, body string) {
+	replace := func(at *nodetest.Served, body string, warns bool) {
 		t.Helper()
-		if w := operatorCall(at.Node, http.MethodPost, "/v1/kmip-certificate", body); w.Code != http.StatusOK {
-			t.Fatalf("POST /v1/kmip-certificate %s = %d %s", body, w.Code, w.Body)
+		w := operatorCall(at.Node, http.MethodPost, "/v1/kmip-certificate", body)
+		if w.Code != http.StatusOK || strings.Contains(w.Body.String(), "rotate-domain-key") != warns {
+			t.Fatalf("POST /v1/kmip-certificate %s = %d %s, want 200, with a warning: %t", body, w.Code, w.Body, warns)
 		}
 	}
 	nodetest.Wait(t, "three voters", func() bool { return b.Node.Cluster().Status().Voters == 3 })
-	replace(b, "{}")
+	replace(b, "{}", false)
 	second := same(append(names, "c.example"), a, b, c)
 	if second.Subject.CommonName != first.Subject.CommonName || slices.Equal(second.RawSubjectPublicKeyInfo, first.RawSubjectPublicKeyInfo) {
 		t.Errorf("the new certificate is for %s, want the subject %s and a new key", second.Subject, first.Subject)
@@ -181,7 +182,8 @@ func TestKMIPCertificateOfSeveralNodes(t *testing.T) {
 		t.Error("a removal has changed the certificate")
 	}
 	wantKMIPRisks(t, a, "after the removal", "kmip_key_on_removed_node")
-	replace(a, `{"drop":["c.example"]}`)
+	replace(a, `{"dryRun":true}`, true)
+	replace(a, `{"drop":["c.example"]}`, true)
 	if same(names, a, b).VerifyHostname("c.example") == nil {
 		t.Error("the name that was dropped is still there")
 	}

@@ -71,7 +71,8 @@ var riskTable = []risk{
 	{"kmip_name_missing", ofNode, (*Node).missingKMIPNames,
 		"Once all nodes have joined, run 'trent operator kmip-certificate replace'. Clients that pin the certificate must then trust the new one."},
 	{"kmip_key_on_removed_node", ofNode, (*Node).kmipKeyOnRemovedNodes,
-		"Rotate the domain key, then run 'trent operator kmip-certificate replace'. Clients that pin the certificate must then trust the new one."},
+		"Run 'trent operator kmip-certificate replace'. Clients that pin the certificate must then trust the new one. " +
+			"This risk does not cover the domain key: if such a node's HSM may be in the wrong hands, rotate that first."},
 }
 
 // listOf returns a finding about items, "" if there are none.

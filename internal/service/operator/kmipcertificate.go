@@ -35,7 +35,7 @@ type KMIPCertificateRequest struct {
 	DryRun bool     `json:"dryRun,omitempty"`
 }
 
-// KMIPCertificate describes the certificate. A dry run has only Names and Unasked.
+// KMIPCertificate describes the certificate. A dry run has only Names, Unasked and Warning.
 type KMIPCertificate struct {
 	// Names begin with the subject.
 	Names       []string  `json:"names"`
@@ -46,4 +46,6 @@ type KMIPCertificate struct {
 	CA          string `json:"ca,omitempty"`
 	// Unasked are the nodes that did not say which names they need.
 	Unasked []string `json:"unasked,omitempty"`
+	// Warning says what a replacement does not cure.
+	Warning string `json:"warning,omitempty"`
 }
