@@ -27,6 +27,9 @@ var (
 		func(ctx context.Context, b *Backend, _ None) (None, error) { return None{}, b.Members.StepDown(ctx) })
 	Switchover = row("POST /v1/switchover", "Switchover", Policy, effect.Changes, "operator switchover",
 		func(ctx context.Context, b *Backend, in SwitchoverRequest) (membership.Switchover, error) {
+			if err := in.check(); err != nil {
+				return membership.Switchover{}, err
+			}
 			return b.Members.Switchover(ctx, membership.SwitchoverRequest(in))
 		})
 	// A caller who signs this request has a clock that the region does not believe.
