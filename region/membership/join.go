@@ -255,7 +255,7 @@ func JoinRegion(ctx context.Context, j Joining) (*Joined, error) {
 	if j.Standby {
 		in.StandbyLevel, in.FeatureLevel = in.FeatureLevel, 0
 	}
-	payload, err := json.Marshal(in)
+	payload, err := json.Marshal(in) //nolint:gosec // the request proves itself by the secret, over TLS
 	if err != nil {
 		return nil, err
 	}

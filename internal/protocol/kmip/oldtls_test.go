@@ -270,9 +270,9 @@ func TestExportByRSAKeyExchange(t *testing.T) {
 	_, _, dir := l.enrol("nas")
 	l.connect(dir, 4).want(createAES, created)
 	certificate, key, ca := oldServerFiles(t, "127.0.0.1")
-	address, _ := l.oldServer(dir, &tls.Config{ //nolint:gosec // an old server
+	address, _ := l.oldServer(dir, &tls.Config{
 		Certificates: []tls.Certificate{testutil.Must(tls.LoadX509KeyPair(certificate, key))(t)},
-		MaxVersion:   tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA256},
+		MaxVersion:   tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA256}, //nolint:gosec // an old server
 	})
 	client, clientKey := pair(dir)
 	export := []string{"kmip", "export", address, "--certificate", client, "--key", clientKey, "--ca-file", ca}
@@ -301,8 +301,8 @@ func TestExportFromOldPyKMIP(t *testing.T) {
 		return
 	}
 	address := pykmipServerWith(t, l, client, certificate, key, "tls_cipher_suites=AES128-SHA256\n", noEMS)
-	conn := testutil.Must(tls.Dial("tcp", address, &tls.Config{ //nolint:gosec // an old server
-		InsecureSkipVerify: true, CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA256},
+	conn := testutil.Must(tls.Dial("tcp", address, &tls.Config{
+		InsecureSkipVerify: true, CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA256}, //nolint:gosec // an old server
 		Certificates: []tls.Certificate{testutil.Must(tls.LoadX509KeyPair(client, clientKey))(t)},
 	}))(t)
 	defer func() { _ = conn.Close() }()

@@ -39,7 +39,7 @@ func newGate(socket net.Listener, address string, listen func(string) (net.Liste
 	_, port, _ := net.SplitHostPort(socket.Addr().String()) // the address may have had 0
 	g := &gate{addr: socket.Addr(), socket: socket, log: log}
 	g.reopen = func() (net.Listener, error) { return listen(net.JoinHostPort(host, port)) }
-	g.life, g.end = context.WithCancel(context.Background())
+	g.life, g.end = context.WithCancel(context.Background()) //nolint:gosec // Close calls it
 	g.changed.L = &g.mu
 	return g
 }

@@ -48,7 +48,7 @@ func kmipChain(t *testing.T, s *nodetest.Served, name string, suites ...uint16) 
 	t.Helper()
 	key := testutil.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
 	der := testutil.Must(clientcert.SelfSigned(key, "appliance", time.Now().Add(time.Hour)))(t)
-	cfg := &tls.Config{
+	cfg := &tls.Config{ //nolint:gosec // suites are chosen only in TLS 1.2
 		RootCAs: x509.NewCertPool(), ServerName: name, CipherSuites: suites, MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS12,
 		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
 	}
